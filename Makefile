@@ -149,25 +149,25 @@ sick: ## verify that all clients recover when one of two or three real servers f
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
-	  $(SUITE) sick -- --nocapture \
+	  $(SUITE) degraded -- --nocapture \
 	  $(if $(filter file,$(origin DIRECTORY)),seeded::,$(addprefix seeded::,$(DIRECTORY)))
 
 ordinary: ## pause and restart real servers, and verify that the proxy causes no additional failures (MINUTES=5, SEED=7)
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
 	@BINDPROXY_SICK_SEED=$(or $(SEED),$$((RANDOM << 15 | RANDOM))) BINDPROXY_SICK_MINUTES=$(or $(MINUTES),$(if $(SEED),,5)) \
-	  $(SUITE) sick -- --nocapture ordinary::
+	  $(SUITE) degraded -- --nocapture ordinary::
 
 outage: ## measure sockets, memory, and recovery time with 1,000 clients while all servers are unresponsive for two minutes
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
-	@$(SUITE) sick -- --nocapture --ignored outage::
+	@$(SUITE) degraded -- --nocapture --ignored outage::
 
 sick-table: ## measure how server failures and routine restarts affect clients, compared with HAProxy and, for real programs, with direct connections (requires root)
 	@.ci/need cargo cc
 	@.ci/packages $(ALL_PACKAGES)
 	@$(SUITE) clients -- --nocapture --ignored beside_their_twins
-	@$(SUITE) sick -- --nocapture --test-threads 1 --ignored beside_haproxy
+	@$(SUITE) degraded -- --nocapture --test-threads 1 --ignored beside_haproxy
 
 # Only the proxy is optimised.
 # grep drops what the harness prints while a proxy is starting.

@@ -30,7 +30,7 @@ pub enum Admission {
     /// This member has reached no server, and the other members have not answered yet.
     #[default]
     Undecided,
-    HeldBack,
+    KeptUnready,
     Admitted,
 }
 
@@ -69,9 +69,9 @@ impl Readiness {
             Some(Reach::Earlier) => self.is_worse_than_others,
             Some(Reach::Now) | None => true,
         });
-        let stays_held_back = self.admission == Admission::HeldBack && may_serve_again;
-        self.admission = if stays_held_back || others.contains(&Some(Reach::Now)) {
-            Admission::HeldBack
+        let stays_unready = self.admission == Admission::KeptUnready && may_serve_again;
+        self.admission = if stays_unready || others.contains(&Some(Reach::Now)) {
+            Admission::KeptUnready
         } else {
             Admission::Admitted
         };
@@ -80,7 +80,7 @@ impl Readiness {
 
 #[cfg(test)]
 mod tests {
-    use super::Admission::{Admitted, HeldBack, Undecided};
+    use super::Admission::{Admitted, KeptUnready, Undecided};
     use super::Reach::{Earlier, Never, Now};
     use super::*;
 
@@ -96,17 +96,17 @@ mod tests {
     #[test]
     fn a_new_member_is_kept_unready_only_if_another_member_reaches_a_server() {
         assert_eq!(after(&[]).admission(), Undecided);
-        assert_eq!(after(&[&[None, Some(Now)]]).admission(), HeldBack);
+        assert_eq!(after(&[&[None, Some(Now)]]).admission(), KeptUnready);
         for others in [&[][..], &[Some(Never)], &[Some(Earlier)], &[None]] {
             assert_eq!(after(&[others]).admission(), Admitted, "{others:?}");
-            assert_eq!(after(&[others, &[Some(Now)]]).admission(), HeldBack, "{others:?}");
+            assert_eq!(after(&[others, &[Some(Now)]]).admission(), KeptUnready, "{others:?}");
         }
     }
 
     #[test]
     fn a_member_stays_unready_while_a_member_that_can_reach_a_server_may_remain() {
         for (others, expected) in
-            [(&[Some(Earlier)][..], HeldBack), (&[None], HeldBack), (&[Some(Never)], Admitted), (&[], Admitted)]
+            [(&[Some(Earlier)][..], KeptUnready), (&[None], KeptUnready), (&[Some(Never)], Admitted), (&[], Admitted)]
         {
             let mut readiness = after(&[&[Some(Now)]]);
             readiness.note_better_member();
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn a_member_that_starts_early_in_an_outage_becomes_ready_when_the_others_report_the_outage() {
         let rounds: [&[Option<Reach>]; 3] = [&[Some(Now), Some(Now)], &[Some(Earlier), Some(Now)], &[Some(Earlier); 2]];
-        assert_eq!(after(&rounds[..2]).admission(), HeldBack);
+        assert_eq!(after(&rounds[..2]).admission(), KeptUnready);
         assert_eq!(after(&rounds).admission(), Admitted);
     }
 

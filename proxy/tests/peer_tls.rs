@@ -175,9 +175,9 @@ fn a_recorded_connection_cannot_be_replayed() {
 fn a_certificate_of_another_ca_is_rejected_by_either_side() {
     let (ours, theirs) = (Authority::new("one"), Authority::new("two"));
     let member = tls(ours.member(), &[&ours]);
-    let stranger = tls(theirs.member(), &[&ours]);
-    assert_eq!(say(&member, &stranger), (Err(PeerError::UnknownAuthority), refused(UNKNOWN)));
-    assert_eq!(say(&stranger, &member), (refused(UNKNOWN), Err(PeerError::UnknownAuthority)));
+    let foreign = tls(theirs.member(), &[&ours]);
+    assert_eq!(say(&member, &foreign), (Err(PeerError::UnknownAuthority), refused(UNKNOWN)));
+    assert_eq!(say(&foreign, &member), (refused(UNKNOWN), Err(PeerError::UnknownAuthority)));
     // A different CA that merely has the same name.
     let forged = tls(Authority::new("one").member(), &[&ours]);
     assert_eq!(say(&member, &forged).0, Err(PeerError::UnknownAuthority));

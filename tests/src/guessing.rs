@@ -13,8 +13,8 @@ use crate::slapd::{SUFFIX, Settings, Slapd};
 use crate::test_directory::TestDirectory;
 use crate::wait::{self, PATIENCE, Stopwatch};
 
-pub const GUESSER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
-pub const OWNER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
+pub const ATTACKER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+pub const USER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
 pub const RIGHT: &str = "right";
 /// Far more than the default of `extraGuesses` allows.
 pub const GUESSES: usize = 150;
@@ -33,11 +33,11 @@ pub fn try_twice(source: Ipv4Addr, front: &Endpoint, name: &str, password: &str)
     login_from(source, front, name, password)
 }
 
-/// Sends the wrong passwords with these numbers from [`GUESSER`].
+/// Sends the wrong passwords with these numbers from [`ATTACKER`].
 pub fn guess(front: &Endpoint, name: &str, numbers: Range<usize>) {
-    let mut guesser = front.connect_from(GUESSER);
+    let mut attacker = front.connect_from(ATTACKER);
     for number in numbers {
-        assert_eq!(guesser.bind(name, format!("guess-{number}")), 49, "guess {number} for {name}");
+        assert_eq!(attacker.bind(name, format!("guess-{number}")), 49, "guess {number} for {name}");
     }
 }
 
@@ -59,7 +59,7 @@ pub fn guess_through_pods(front: &Endpoint, name: &str, numbers: Range<usize>) {
 /// Asserts that the right password is refused from this address, although the directory has not locked the account and
 /// has not been asked.
 #[track_caller]
-pub fn assert_stopped(directory: &dyn TestDirectory, source: Ipv4Addr, front: &Endpoint, dn: &str) {
+pub fn assert_blocked(directory: &dyn TestDirectory, source: Ipv4Addr, front: &Endpoint, dn: &str) {
     let before = directory.binds(dn);
     assert_eq!(login_from(source, front, dn, RIGHT), 49, "the right password of {dn} from {source}");
     assert_eq!(directory.binds(dn), before, "binds of {dn} in the directory's log");
@@ -70,12 +70,12 @@ pub fn assert_stopped(directory: &dyn TestDirectory, source: Ipv4Addr, front: &E
 /// and not permanently.
 ///
 /// The clock starts before the first guess, so a busy machine cannot fail the test.
-pub fn stop_ends_with_the_lock_time(directory: &dyn TestDirectory, front: &Endpoint, dn: &str, lock_time: Duration) {
-    assert_eq!(login_from(OWNER, front, dn, RIGHT), 0);
+pub fn block_ends_with_the_lock_time(directory: &dyn TestDirectory, front: &Endpoint, dn: &str, lock_time: Duration) {
+    assert_eq!(login_from(USER, front, dn, RIGHT), 0);
     let watch = Stopwatch::start();
     guess(front, dn, 0..GUESSES);
     assert!(!directory.locked(dn));
-    wait::until_true("the end of the stop", lock_time + PATIENCE, || login_from(GUESSER, front, dn, RIGHT) == 0);
+    wait::until_true("the end of the stop", lock_time + PATIENCE, || login_from(ATTACKER, front, dn, RIGHT) == 0);
     assert!(watch.has_reached(lock_time), "the right password got in after {:?}", watch.elapsed());
 }
 
@@ -106,7 +106,7 @@ impl Site {
     /// Adds an account whose user has logged in at `front`, so that the password is known-good to the proxy.
     pub fn add_known_account(&self, user: &str, front: &Endpoint) -> String {
         let dn = self.add_account(user);
-        assert_eq!(login_from(OWNER, front, &dn, RIGHT), 0, "{dn}");
+        assert_eq!(login_from(USER, front, &dn, RIGHT), 0, "{dn}");
         dn
     }
 

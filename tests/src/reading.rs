@@ -12,31 +12,36 @@ use crate::stale_device::login;
 use crate::test_directory::TestDirectory;
 use crate::wait::{self, PATIENCE};
 
-/// A proxy that reads accounts as `reader`.
+/// A proxy that reads accounts as `service_account`.
 pub struct Reading {
     pub proxy: Proxy,
     pub files: Scratch,
 }
 
 impl Reading {
-    pub fn start(directory: &dyn TestDirectory, reader: &str, password: &str) -> Self {
-        Self::with(directory, reader, password, &[])
+    pub fn start(directory: &dyn TestDirectory, service_account: &str, password: &str) -> Self {
+        Self::with(directory, service_account, password, &[])
     }
 
     /// `sections` are additional configuration sections, with their fields.
-    pub fn with(directory: &dyn TestDirectory, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
-        Self::before(&directory.endpoint(), reader, password, sections)
+    pub fn with(
+        directory: &dyn TestDirectory,
+        service_account: &str,
+        password: &str,
+        sections: &[(&str, &str)],
+    ) -> Self {
+        Self::before(&directory.endpoint(), service_account, password, sections)
     }
 
-    pub fn before(directory: &Endpoint, reader: &str, password: &str, sections: &[(&str, &str)]) -> Self {
+    pub fn before(directory: &Endpoint, service_account: &str, password: &str, sections: &[(&str, &str)]) -> Self {
         let configuration = Configuration::in_front_of(directory);
         let configuration = sections.iter().fold(configuration, |all, (name, fields)| all.section(name, fields));
-        Self::configured(configuration, reader, password)
+        Self::configured(configuration, service_account, password)
     }
 
-    pub fn configured(configuration: Configuration, reader: &str, password: &str) -> Self {
+    pub fn configured(configuration: Configuration, service_account: &str, password: &str) -> Self {
         let files = Scratch::new("reader");
-        let [name, password] = [("directory.name", reader), ("directory.password", password)]
+        let [name, password] = [("directory.name", service_account), ("directory.password", password)]
             .map(|(file, text)| files.write(file, format!("{text}\n")).display().to_string());
         let section = format!("bindDNFile: {name}, passwordFile: {password}");
         Self { proxy: configuration.section("directory", &section).start(), files }

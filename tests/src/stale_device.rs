@@ -71,12 +71,12 @@ pub fn one_stale_password_counts_once(
     assert_eq!(directory.binds(name) - before, 2, "binds in the directory's log");
 
     // A success clears the directory's counter, so from here on the binds are counted in its log.
-    let owner = thread::scope(|scope| {
-        let owner = scope.spawn(|| (0..5).map(|_| login(front, name, right)).collect::<Vec<_>>());
+    let user = thread::scope(|scope| {
+        let user = scope.spawn(|| (0..5).map(|_| login(front, name, right)).collect::<Vec<_>>());
         hammer_expecting(49, front, name, stale);
-        owner.join().expect("the owner's thread")
+        user.join().expect("the owner's thread")
     });
-    assert_eq!(owner, [0; 5], "the owner logs in meanwhile");
+    assert_eq!(user, [0; 5], "the owner logs in meanwhile");
     assert_eq!(login(front, name, right), 0, "the owner logs in afterwards");
     assert_eq!(directory.failures(name), 0, "no failure after the owner's last success");
     assert_eq!(directory.binds(name) - before, 8, "one failure and seven logins in the directory's log");

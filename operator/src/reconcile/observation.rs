@@ -94,9 +94,9 @@ pub struct PodObservation {
 impl PodObservation {
     /// Returns why the pod is kept unready, and how to fix it. A pod is also kept unready during its first health
     /// checks, but that is not reported as a problem.
-    pub fn held_back(&self) -> Option<String> {
+    pub fn kept_unready(&self) -> Option<String> {
         let PodAnswer::Status(status) = &self.answer else { return None };
-        if self.ready || !status.held_back || status.upstreams.iter().any(|upstream| upstream.up) {
+        if self.ready || !status.kept_unready || status.upstreams.iter().any(|upstream| upstream.up) {
             return None;
         }
         let server = status.upstreams.first()?;

@@ -31,7 +31,7 @@ pub fn account(data: &[u8]) {
         match Lookup::of(name, &directory) {
             Some(Lookup::Entry(search)) => searches.push(search),
             Some(Lookup::Name { searches: more, name }) => {
-                let _ = name.owner_among_matches(std::slice::from_ref(&entry));
+                let _ = name.user_among_matches(std::slice::from_ref(&entry));
                 searches.extend(more);
             }
             None => {}

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use crate::config::Config;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 
@@ -36,7 +36,7 @@ pub(super) fn finding(config: &Config) -> Option<CheckFinding> {
 }
 
 /// Warns if `anonymous` can read a lockout policy under which one old password locks an account despite the cache.
-pub async fn lockout_warning(dialer: &Dialer, targets: &Targets, anonymous: &Reader) -> Option<CheckFinding> {
+pub async fn lockout_warning(dialer: &Dialer, targets: &Targets, anonymous: &ServiceAccount) -> Option<CheckFinding> {
     let limit = targets.policy.connect_timeout_seconds.duration();
     let servers = targets.representatives().into_iter().filter(|target| target.has_answered());
     let risks = servers.map(|target| async move {
@@ -55,7 +55,7 @@ pub async fn lockout_warning(dialer: &Dialer, targets: &Targets, anonymous: &Rea
     Some(CheckFinding::warning(format!("old passwords at {}", target.name), &message))
 }
 
-fn fix(threshold: u32, directory: &Directory, anonymous: &Reader) -> &'static str {
+fn fix(threshold: u32, directory: &Directory, anonymous: &ServiceAccount) -> &'static str {
     if threshold <= 1 {
         "no proxy can prevent the first failure, so raise the threshold"
     } else if anonymous.access_to(directory).is_readable() {

@@ -24,7 +24,7 @@ use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::safety::{self, Circumstances};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Permit, Permits};
-use crate::upstream::service_account::{ReadError, Reader, own_expiry};
+use crate::upstream::service_account::{ReadError, ServiceAccount, own_expiry};
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::upstream::{check, pdc_emulator};
@@ -67,7 +67,11 @@ pub async fn check_connectivity(
     let mut findings: Vec<_> = targets.upstreams().iter().flat_map(|upstream| discovery_findings(upstream)).collect();
     let answers = join_all(asked).await;
     for (target, mut answer) in targets.iter().zip(answers) {
-        if targets.reader.as_ref().is_some_and(|reader| reader.has_new_evidence_for(&target.name)) {
+        if targets
+            .service_account
+            .as_ref()
+            .is_some_and(|service_account| service_account.has_new_evidence_for(&target.name))
+        {
             answer = ask(target).await;
         }
         findings.extend(answer.unwrap_or_else(|error| vec![task_failed(&error)]));
@@ -91,7 +95,7 @@ pub async fn check_connectivity(
 }
 
 /// Returns a warning for each address that the health checks have found degraded, or would if clients used a suffix.
-pub fn sick_servers(targets: &Targets) -> Vec<CheckFinding> {
+pub fn degraded_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();
     for target in targets.iter() {
@@ -202,13 +206,13 @@ async fn check_server(
         findings.push(CheckFinding::warning(format!("clients without a login at {}", target.name), ADDRESS_IS_TRUSTED));
     }
     let mut directory = None;
-    if let (Some(reader), Some(permit)) = (&targets.reader, permits.try_take()) {
+    if let (Some(service_account), Some(permit)) = (&targets.service_account, permits.try_take()) {
         let about = accounts_of(&target.name);
         // Each of these steps has many requests. With the limit for a single one, a distant server would fail the check.
         let limit = targets.policy.request_timeout_seconds.duration().min(longest);
-        match unpooled_reads::survey(dialer, target, permit, reader, limit).await {
+        match unpooled_reads::survey(dialer, target, permit, service_account, limit).await {
             Ok(surveyed) => {
-                let access = reader.access_to(&surveyed);
+                let access = service_account.access_to(&surveyed);
                 findings.push(CheckFinding {
                     result: match (&access.message, access.is_readable()) {
                         (None, _) => CheckResult::Good,
@@ -221,19 +225,21 @@ async fn check_server(
                     message: access.message.or_else(|| Some("their state can be read".to_owned())),
                 });
                 if let Some(permit) = permits.try_take() {
-                    findings.extend(failing_searches(dialer, target, permit, reader, limit).await);
+                    findings.extend(failing_searches(dialer, target, permit, service_account, limit).await);
                 }
                 if let Some(permit) = permits.try_take() {
-                    findings.extend(hidden_system_accounts(dialer, target, permit, reader, &surveyed, limit).await);
+                    findings.extend(
+                        hidden_system_accounts(dialer, target, permit, service_account, &surveyed, limit).await,
+                    );
                 }
                 findings.extend(expiring_service_account(&surveyed, &target.name, dialer.clock));
-                let omitted = omitted_suffixes::find(dialer, target, reader, &surveyed, limit).await;
+                let omitted = omitted_suffixes::find(dialer, target, service_account, &surveyed, limit).await;
                 findings.extend(omitted.iter().map(|suffix| suffix.finding(&surveyed, &target.name)));
                 directory = Some(surveyed);
                 if let Some(permit) = permits.try_take().filter(|_| !named.is_empty()) {
                     let missing = async {
                         let mut connection = dialer.connect(target, permit, limit).await?;
-                        Ok::<_, InquiryError>(named.missing(reader, &mut connection, limit).await?)
+                        Ok::<_, InquiryError>(named.missing(service_account, &mut connection, limit).await?)
                     };
                     let missing = missing.await.unwrap_or_else(|error| vec![("bases and groups", error.to_string())]);
                     let warning = |(field, message): (_, String)| {
@@ -258,7 +264,8 @@ async fn check_server(
     if let Some(warning) = directory.as_ref().and_then(|directory| pdc_emulator::warning(targets, target, directory)) {
         findings.push(CheckFinding::warning(format!("priority of {}", target.name), &warning));
     }
-    let soft_lockout = targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref());
+    let soft_lockout =
+        targets.service_account.as_ref().and_then(|service_account| service_account.soft_lockout.as_ref());
     if let Some((settings, directory)) = soft_lockout.zip(directory) {
         findings.extend(soft_lockout_findings(settings, &directory, &target.name, targets.in_shadow));
     }
@@ -281,18 +288,18 @@ async fn failing_searches(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     limit: Duration,
 ) -> Option<CheckFinding> {
     let now = DirectoryTime::of_unix(dialer.clock.since_1970());
     let any_name = ["bindproxy-check".to_owned()];
     let searches = |directory: &Directory| {
-        [reader.people.locked(directory, now), reader.people.called(&any_name, directory)].concat()
+        [service_account.people.locked(directory, now), service_account.people.called(&any_name, directory)].concat()
     };
-    let problem = match unpooled_reads::ask(dialer, target, permit, reader, searches, limit).await {
+    let problem = match unpooled_reads::ask(dialer, target, permit, service_account, searches, limit).await {
         Ok(found) => found.cut_by?.to_string(),
         // The finding about the accounts already names the missing right.
-        Err(InquiryError::Read(ReadError::Failed(_))) if reader.directory(&target.name)?.readable.is_err() => {
+        Err(InquiryError::Read(ReadError::Failed(_))) if service_account.directory(&target.name)?.readable.is_err() => {
             return None;
         }
         Err(error) => error.to_string(),
@@ -308,7 +315,7 @@ async fn hidden_system_accounts(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     directory: &Directory,
     limit: Duration,
 ) -> Option<CheckFinding> {
@@ -317,7 +324,7 @@ async fn hidden_system_accounts(
     }
     let base = directory.base_dns.first()?;
     let search = system_accounts::search(base)?;
-    let found = unpooled_reads::ask(dialer, target, permit, reader, |_| vec![search], limit).await.ok()?;
+    let found = unpooled_reads::ask(dialer, target, permit, service_account, |_| vec![search], limit).await.ok()?;
     if found.entries.iter().any(system_accounts::is_readable) {
         return None;
     }

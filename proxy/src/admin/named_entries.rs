@@ -8,7 +8,7 @@ use crate::codec::dn::Dn;
 use crate::codec::search::{Filter, Scope, Search};
 use crate::config::{Config, People};
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::service_account::{ReadError, Reader};
+use crate::upstream::service_account::{ReadError, ServiceAccount};
 
 const NO_ATTRIBUTES: &[&str] = &["1.1"];
 const REFERRAL: u32 = 10;
@@ -49,12 +49,12 @@ impl NamedEntries {
     /// Returns the fields whose entries the directory does not show, each with the problem and its fix.
     pub(super) async fn missing(
         &self,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         connection: &mut UpstreamConnection,
         limit: Duration,
     ) -> Result<Vec<(&'static str, String)>, ReadError> {
         const OR_HIDDEN: &str = "does not exist, or the service account cannot read it";
-        let mut finder = EntryFinder { reader, connection, limit };
+        let mut finder = EntryFinder { service_account, connection, limit };
         let mut missing = Vec::new();
         for base in &self.bases {
             if !finder.finds(|_| vec![Search::of_entry(base, NO_ATTRIBUTES)]).await? {
@@ -86,14 +86,14 @@ impl NamedEntries {
 }
 
 struct EntryFinder<'a> {
-    reader: &'a Reader,
+    service_account: &'a ServiceAccount,
     connection: &'a mut UpstreamConnection,
     limit: Duration,
 }
 
 impl EntryFinder<'_> {
     async fn finds(&mut self, searches: impl FnOnce(&Directory) -> Vec<Search>) -> Result<bool, ReadError> {
-        match self.reader.ask(self.connection, searches, self.limit).await {
+        match self.service_account.ask(self.connection, searches, self.limit).await {
             Ok(found) => Ok(found.truncated || !found.entries.is_empty()),
             Err(ReadError::Failed(REFERRAL | INVALID_DN)) => Ok(false),
             Err(error) => Err(error),

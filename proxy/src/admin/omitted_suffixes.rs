@@ -9,7 +9,7 @@ use bindproxy_help_desk::api::{CheckFinding, CheckResult};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 
 pub(crate) struct OmittedSuffix {
@@ -21,7 +21,7 @@ pub(crate) struct OmittedSuffix {
 pub(crate) async fn find(
     dialer: &Dialer,
     target: &Arc<Target>,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     directory: &Directory,
     limit: Duration,
 ) -> Vec<OmittedSuffix> {
@@ -29,7 +29,7 @@ pub(crate) async fn find(
     for dn in suffixes::omitted(directory) {
         let Some(permit) = Permits::new(1).try_take() else { continue };
         let sample = |directory: &Directory| policy_discovery::samples_below(std::slice::from_ref(dn), directory, 1);
-        let found = unpooled_reads::ask(dialer, target, permit, reader, sample, limit).await;
+        let found = unpooled_reads::ask(dialer, target, permit, service_account, sample, limit).await;
         omitted.push(OmittedSuffix { dn: dn.clone(), shows_accounts: found.is_ok_and(|it| !it.entries.is_empty()) });
     }
     omitted

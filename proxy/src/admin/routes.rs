@@ -137,8 +137,10 @@ async fn readyz(State(state): State<AdminState>, RawQuery(query): RawQuery) -> R
         _ if state.status.is_draining() => "draining\n",
         _ if !state.status.started() => "starting: not every listener is open yet\n",
         Admission::Undecided if requires_directory => "starting: no directory server was reached yet\n",
-        Admission::HeldBack if requires_directory => "held back: only other members have reached a directory server\n",
-        Admission::Undecided | Admission::HeldBack | Admission::Admitted => {
+        Admission::KeptUnready if requires_directory => {
+            "held back: only other members have reached a directory server\n"
+        }
+        Admission::Undecided | Admission::KeptUnready | Admission::Admitted => {
             return (StatusCode::OK, "ok\n").into_response();
         }
     };

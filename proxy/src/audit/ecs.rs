@@ -6,7 +6,7 @@ use bindproxy_help_desk::api::Person;
 use bindproxy_help_desk::words::rfc3339;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
+use super::event::{Event, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
 use crate::admin::answers::Flush;
 
 pub(super) const VERSION: &str = "8.11.0";
@@ -32,7 +32,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
                 "bindproxy": {
                     "count": attempted.count,
                     "forwarded": attempted.forwarded,
-                    "held_back": attempted.held_back,
+                    "held_back": attempted.throttled,
                     "passwords": attempted.passwords,
                     "decision": shown.decision,
                     "listener": &*attempted.listener,
@@ -55,14 +55,14 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set_source(&mut value, reporter.place(hit.source));
             value
         }
-        Event::Stopped { news, at, until } => {
+        Event::Blocked { news, at, until } => {
             let (all_sources, message) = extent(news);
-            let mut value = alert(milliseconds(*at), SOURCE_STOPPED, "failure", message);
+            let mut value = alert(milliseconds(*at), SOURCE_BLOCKED, "failure", message);
             let name = String::from_utf8_lossy(&news.name);
             value["user"] = json!({ "name": login_of(&name), "id": name });
             value["bindproxy"] = json!({
                 "all_sources": all_sources,
-                "guesses": news.stop.guesses,
+                "guesses": news.block.guesses,
                 "until": time(milliseconds(*until)),
                 "listener": news.listener,
             });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_core::decision::judge::StoppedSources;
+use bindproxy_core::decision::judge::BlockedSources;
 use bindproxy_core::stats::Attempted;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::sprays::SprayEvent;
@@ -11,7 +11,7 @@ use bindproxy_help_desk::api::{LockedAccount, Person};
 
 use crate::admin::answers::{BypassCommand, Flush};
 use crate::config::{Application, Config, Source};
-use crate::gate::NewStop;
+use crate::gate::NewBlock;
 
 /// Times that do not belong to a specific clock are measured since 1970.
 #[derive(Clone, Debug)]
@@ -27,8 +27,8 @@ pub enum Event {
         at: Duration,
     },
     /// The block lasts from `at`, when it first rejected a bind, to `until`.
-    Stopped {
-        news: NewStop,
+    Blocked {
+        news: NewBlock,
         at: Duration,
         until: Duration,
     },
@@ -57,7 +57,7 @@ impl Event {
             Self::Attempts { attempted, .. } => Some(&attempted.listener),
             Self::Spraying { news: SprayEvent::Sprayed(_, listener), .. } => Some(listener),
             Self::Spraying { news: SprayEvent::Hit(hit), .. } => Some(&hit.listener),
-            Self::Stopped { news, .. } => Some(&news.listener),
+            Self::Blocked { news, .. } => Some(&news.listener),
             Self::Locked { .. } | Self::Unlocked { .. } | Self::Flushed { .. } | Self::Bypass { .. } => None,
         }
     }
@@ -109,13 +109,13 @@ impl<'a> Reporter<'a> {
 pub(super) const SPRAYED: &str = "one password has failed for many accounts";
 pub(super) const SPRAY_HIT: &str = "a sprayed password was correct for this account; change the password";
 
-pub(super) const SOURCE_STOPPED: &str = "source-stopped";
+pub(super) const SOURCE_BLOCKED: &str = "source-stopped";
 
 /// Returns whether a block applies to all sources, and the message that says so.
-pub(super) fn extent(news: &NewStop) -> (bool, &'static str) {
-    match news.stop.sources {
-        StoppedSources::All => (true, "after too many guesses, every password for this account is rejected"),
-        StoppedSources::Guessing(_) => {
+pub(super) fn extent(news: &NewBlock) -> (bool, &'static str) {
+    match news.block.sources {
+        BlockedSources::All => (true, "after too many guesses, every password for this account is rejected"),
+        BlockedSources::Guessing(_) => {
             (false, "after too many guesses, every password for this account is rejected from this source")
         }
     }
@@ -140,7 +140,7 @@ impl Shown {
         let moment = |at: Tick| milliseconds(now.saturating_sub(tick.since(at)));
         let (address, source_name) = reporter.place(attempted.source);
         let here = attempted.count > attempted.forwarded;
-        let message = if attempted.held_back > 0 {
+        let message = if attempted.throttled > 0 {
             "throttled to protect the account; the bind was not forwarded, and the password may be correct"
         } else if here {
             "rejected by the proxy; the bind was not forwarded"

@@ -29,7 +29,7 @@ use self::output::COMPLAIN_EVERY;
 use self::writer::WriterHandle;
 use crate::admin::answers::Api;
 use crate::config::{Audit, AuditFormat};
-use crate::gate::NewStop;
+use crate::gate::NewBlock;
 use crate::log_throttle::LogThrottle;
 use crate::metrics::AuditResult;
 use crate::worker::Shared;
@@ -65,12 +65,12 @@ impl Auditor {
             };
             let flushes = self.api.take_flushes();
             let bypasses = self.api.take_bypasses();
-            let stops = self.shared.gate.take_stops();
+            let blocks = self.shared.gate.take_blocks();
             let settings = self.settings.load_full();
             if let Some(audit) = &settings.config.audit {
                 let mut events = self.attempts(audit, is_last);
                 events.extend(self.spraying());
-                events.extend(stops.into_iter().map(|news| self.stopped(news)));
+                events.extend(blocks.into_iter().map(|news| self.blocked(news)));
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
                 events.extend(bypasses.into_iter().map(|command| Event::Bypass { command, at: self.now() }));
                 if reading >= next_search && !is_last && self.shared.status.started() {
@@ -119,10 +119,10 @@ impl Auditor {
         })
     }
 
-    fn stopped(&self, news: NewStop) -> Event {
+    fn blocked(&self, news: NewBlock) -> Event {
         let at = self.now().saturating_sub(self.shared.gate.time().now().since(news.at));
-        let until = at.saturating_add(news.stop.until.since(news.at));
-        Event::Stopped { news, at, until }
+        let until = at.saturating_add(news.block.until.since(news.at));
+        Event::Blocked { news, at, until }
     }
 
     fn write(&self, writer: &WriterHandle, settings: &Settings, audit: &Audit, events: &[Event]) {

@@ -5,7 +5,7 @@ use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_help_desk::api::Person;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_STOPPED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
+use super::event::{Event, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
 use crate::admin::answers::Flush;
 
 pub(super) const AUTHENTICATION: u32 = 3002;
@@ -37,7 +37,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             if let Some(unmapped) = value.get_mut("unmapped") {
                 set(unmapped, "decision", json!(shown.decision));
                 set(unmapped, "forwarded", json!(attempted.forwarded));
-                set(unmapped, "held_back", json!(attempted.held_back));
+                set(unmapped, "held_back", json!(attempted.throttled));
                 set(unmapped, "passwords", json!(attempted.passwords));
             }
             value
@@ -64,7 +64,7 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set(&mut value["unmapped"], "password", json!(hit.password));
             value
         }
-        Event::Stopped { news, at, until } => {
+        Event::Blocked { news, at, until } => {
             let mut value = basis(AUTHENTICATION, LOGON, MEDIUM, FAILURE, milliseconds(*at), reporter);
             let name = String::from_utf8_lossy(&news.name);
             let (all_sources, message) = extent(news);
@@ -73,9 +73,9 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set(&mut value, "user", json!({ "name": login_of(&name), "uid": name }));
             set_origin(&mut value, reporter.place(news.source));
             set(&mut value, "service", json!({ "name": news.listener }));
-            set(&mut value["unmapped"], "action", json!(SOURCE_STOPPED));
+            set(&mut value["unmapped"], "action", json!(SOURCE_BLOCKED));
             set(&mut value["unmapped"], "all_sources", json!(all_sources));
-            set(&mut value["unmapped"], "guesses", json!(news.stop.guesses));
+            set(&mut value["unmapped"], "guesses", json!(news.block.guesses));
             set(&mut value["unmapped"], "until", json!(milliseconds(*until)));
             value
         }

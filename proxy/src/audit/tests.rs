@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use bindproxy_core::decision::judge::{Stop, StoppedSources};
+use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::stats::Attempted;
 use bindproxy_core::store::Source;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
@@ -20,7 +20,7 @@ use super::{ecs, ocsf};
 use crate::admin::Requester;
 use crate::admin::answers::{BypassCommand, Flush};
 use crate::config;
-use crate::gate::NewStop;
+use crate::gate::NewBlock;
 
 const NOW: Duration = Duration::from_secs(1_797_516_360);
 
@@ -37,7 +37,7 @@ fn events() -> Vec<Event> {
         last: Tick(100_000),
         count: 12,
         forwarded,
-        held_back: 0,
+        throttled: 0,
         passwords: 1,
     };
     let mail_server = Source::from(IpAddr::V4(Ipv4Addr::new(10, 20, 4, 17)));
@@ -56,12 +56,12 @@ fn events() -> Vec<Event> {
         Spray { number: 1, names: 10, refused: 0, source: mail_server, first: ProcessTick(0), last: ProcessTick(9) };
     let (Attempted { name, source, listener, .. }, last) = (attempted(mail_server, 0), spray.last);
     let hit = Hit { name, source, listener, password: 1, count: 1, last, told: last };
-    let stopped = |sources, source| Event::Stopped {
-        news: NewStop {
+    let blocked = |sources, source| Event::Blocked {
+        news: NewBlock {
             name: (*b"uid=alice,ou=people,dc=corp").into(),
             source,
             listener: "ldap".to_owned(),
-            stop: Stop { sources, until: Tick(1_900_000), guesses: 20 },
+            block: Block { sources, until: Tick(1_900_000), guesses: 20 },
             at: Tick(100_000),
         },
         at: NOW,
@@ -76,8 +76,8 @@ fn events() -> Vec<Event> {
         flush(None, None),
         Event::Spraying { news: SprayEvent::Sprayed(spray, "ldap".into()), at: NOW },
         Event::Spraying { news: SprayEvent::Hit(hit), at: NOW },
-        stopped(StoppedSources::Guessing(vec![mail_server]), mail_server),
-        stopped(StoppedSources::All, Source::local()),
+        blocked(BlockedSources::Guessing(vec![mail_server]), mail_server),
+        blocked(BlockedSources::All, Source::local()),
         Event::Bypass { command: BypassCommand { length: Duration::from_secs(3600), by: requester(None) }, at: NOW },
     ]
 }
@@ -145,7 +145,7 @@ fn every_kind_of_event_is_tested() {
         Event::Attempts { .. } => 0,
         Event::Spraying { news: SprayEvent::Sprayed(..), .. } => 1,
         Event::Spraying { news: SprayEvent::Hit(_), .. } => 2,
-        Event::Stopped { .. } => 3,
+        Event::Blocked { .. } => 3,
         Event::Locked { .. } => 4,
         Event::Unlocked { .. } => 5,
         Event::Flushed { .. } => 6,

@@ -17,7 +17,7 @@ use crate::relay::Relays;
 use crate::upstream::check::checker;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::safety::Circumstances;
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 use crate::upstream::targets::Targets;
 use crate::worker::settings::Settings;
 
@@ -38,7 +38,7 @@ pub(super) async fn report(dialer: &Arc<Dialer>, loaded: &Loaded) -> anyhow::Res
     let circumstances = Circumstances::alone(dialer.clock.now());
     let mut report = connectivity::check_connectivity(dialer, &settings, &relays, circumstances, Duration::MAX).await;
     checker::check_all_now(dialer, &settings.targets).await;
-    report.findings.extend(connectivity::sick_servers(&settings.targets));
+    report.findings.extend(connectivity::degraded_servers(&settings.targets));
     report.findings.extend(risk_of_cache_only(dialer, loaded, &settings.targets, &metrics).await);
     Ok(report)
 }
@@ -56,5 +56,5 @@ async fn risk_of_cache_only(
     }
     let mut anonymous = loaded.clone();
     anonymous.config.directory = Some(Directory::default());
-    cache_only::lockout_warning(dialer, targets, &*Reader::build(&anonymous, metrics)?).await
+    cache_only::lockout_warning(dialer, targets, &*ServiceAccount::build(&anonymous, metrics)?).await
 }

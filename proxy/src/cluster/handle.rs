@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use bindproxy_core::cluster::coordinators::{Coordinator, Coordinators};
 use bindproxy_core::cluster::event::{NodeEvent, Permission};
 use bindproxy_core::cluster::message::{AskId, KeyIds, NodeId};
-use bindproxy_core::cluster::owners::{Owner, Owners};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{Conclusion, Credential, Delivery, Release, StoreEffect};
@@ -137,7 +137,7 @@ pub struct ClusterHandle {
     overran: AtomicBool,
     searches: Mutex<PendingUpdates>,
     next_ask: AtomicU64,
-    owners: ArcSwapOption<Owners>,
+    coordinators: ArcSwapOption<Coordinators>,
     coordination: ArcSwap<Coordination>,
     tls: ArcSwap<PeerTls>,
     joined: watch::Sender<Option<bool>>,
@@ -171,7 +171,7 @@ impl ClusterHandle {
             overran: AtomicBool::new(false),
             searches: Mutex::default(),
             next_ask: AtomicU64::new(1),
-            owners: ArcSwapOption::empty(),
+            coordinators: ArcSwapOption::empty(),
             coordination: ArcSwap::from_pointee(coordination),
             tls: ArcSwap::from_pointee(tls),
             joined: watch::Sender::new(None),
@@ -214,14 +214,16 @@ impl ClusterHandle {
 
     /// Returns whether another member has to be asked before the directory.
     pub fn is_owned_by_peer(&self, credential: &Credential) -> bool {
-        let owners = self.owners.load();
+        let coordinators = self.coordinators.load();
         !matches!(**self.coordination.load(), Coordination::Local)
-            && owners.as_ref().is_some_and(|owners| matches!(owners.owner_of(credential), Owner::Other(_)))
+            && coordinators
+                .as_ref()
+                .is_some_and(|coordinators| matches!(coordinators.coordinator_of(credential), Coordinator::Other(_)))
     }
 
     /// Returns the number of members that serve binds, with this one.
     pub fn members(&self) -> u32 {
-        self.owners.load().as_ref().map_or(1, |owners| owners.count())
+        self.coordinators.load().as_ref().map_or(1, |coordinators| coordinators.count())
     }
 
     /// Returns whether a bind is rejected when its name's coordinating member cannot be reached.
@@ -350,8 +352,8 @@ impl ClusterHandle {
         self.overran.swap(false, Ordering::AcqRel)
     }
 
-    pub(super) fn set_owners(&self, owners: Owners) {
-        self.owners.store(Some(Arc::new(owners)));
+    pub(super) fn set_coordinators(&self, coordinators: Coordinators) {
+        self.coordinators.store(Some(Arc::new(coordinators)));
     }
 
     pub(super) fn set_report(&self, report: ClusterReport) {

@@ -30,11 +30,11 @@ pub(super) async fn play(
     let refused = guess(proxy.webmail).await?;
     screen.fact("the attacker was told", &format!("{refused} times \"invalid credentials\""), Tone::Plain)?;
     report(screen, directory, &BOB, directory.failures(BOB.dn) - before)?;
-    let is_stopped = !log_in(screen, "bob at the webmail", proxy.webmail, &BOB).await?;
-    if is_stopped {
+    let is_blocked = !log_in(screen, "bob at the webmail", proxy.webmail, &BOB).await?;
+    if is_blocked {
         screen.fact("", "(the webmail is blocked for bob, so the attacker cannot keep guessing)", Tone::Plain)?;
     }
-    Ok(log_in(screen, "bob at the wiki", proxy.wiki, &BOB).await? && is_stopped)
+    Ok(log_in(screen, "bob at the wiki", proxy.wiki, &BOB).await? && is_blocked)
 }
 
 async fn guess(server: SocketAddr) -> Result<usize, DemoError> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::ask_owner::{AskOwner, AskOwnerStep, OwnerAnswer};
+use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
 use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
@@ -46,7 +46,7 @@ pub enum Lookup {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
     /// The guess limit has blocked the source, which gets this answer whatever its password is.
-    Stopped(Arc<Verdict>),
+    Blocked(Arc<Verdict>),
     /// The attempt, with its first step.
     Open(Attempt, Step<Ticket>),
 }
@@ -97,7 +97,7 @@ impl Presented<'_> {
                 self.gate.publish(out.effects);
                 Lookup::Remembered(verdict)
             }
-            FirstLookup::Stopped(verdict) => Lookup::Stopped(verdict),
+            FirstLookup::Blocked(verdict) => Lookup::Blocked(verdict),
             FirstLookup::Open(flow, step) => {
                 let mut attempt = Attempt { gate: Arc::clone(self.gate), flow, step_began: self.now, report: None };
                 attempt.pass_on(out);
@@ -123,26 +123,26 @@ impl Attempt {
         (step, provisional)
     }
 
-    /// Performs [`Step::AskOwner`], for up to `limit`.
-    pub async fn ask_owner(&mut self, limit: Duration) -> StepResult {
+    /// Performs [`Step::AskCoordinator`], for up to `limit`.
+    pub async fn ask_coordinator(&mut self, limit: Duration) -> StepResult {
         let Self { gate, flow, step_began: _, report } = self;
         let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else {
-            return StepResult::OwnerAnswered(OwnerAnswer::Go);
+            return StepResult::CoordinatorAnswered(CoordinatorAnswer::Go);
         };
-        let mut rules = AskOwner::new(cluster.is_strict(), clock.now(), limit);
+        let mut rules = AskCoordinator::new(cluster.is_strict(), clock.now(), limit);
         let mut question = cluster.ask(flow.credential());
-        let mut next = AskOwnerStep::Await;
+        let mut next = AskCoordinatorStep::Await;
         loop {
             next = match next {
-                AskOwnerStep::Ask => {
+                AskCoordinatorStep::Ask => {
                     question.ask_again(flow.credential());
-                    AskOwnerStep::Await
+                    AskCoordinatorStep::Await
                 }
-                AskOwnerStep::AskAfter(pause) => {
+                AskCoordinatorStep::AskAfter(pause) => {
                     tokio::time::sleep(pause).await;
-                    if clock.now() < rules.due() { AskOwnerStep::Ask } else { rules.late(clock.now()) }
+                    if clock.now() < rules.due() { AskCoordinatorStep::Ask } else { rules.late(clock.now()) }
                 }
-                AskOwnerStep::Await => {
+                AskCoordinatorStep::Await => {
                     match tokio::time::timeout(clock.now().until(rules.due()), question.reply()).await {
                         Ok((permission, granted)) => {
                             *report = granted.map(Box::new).or(report.take());
@@ -154,9 +154,9 @@ impl Attempt {
                         }
                     }
                 }
-                AskOwnerStep::Decided(answer, result) => {
+                AskCoordinatorStep::Decided(answer, result) => {
                     gate.metrics.cluster().lease(result);
-                    return StepResult::OwnerAnswered(answer);
+                    return StepResult::CoordinatorAnswered(answer);
                 }
             };
         }

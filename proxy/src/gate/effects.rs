@@ -32,7 +32,7 @@ pub(super) fn count_and_log(metrics: &Metrics, effects: &[StoreEffect], origin: 
             StoreEffect::LastGoodEnded { name } => {
                 tracing::debug!(name = %ShortHash(name.short()), "the known-good password is no longer valid");
             }
-            StoreEffect::UpstreamDistrusted { upstream } => {
+            StoreEffect::UpstreamSuspect { upstream } => {
                 tracing::warn!(
                     %upstream,
                     "the directory server is rejecting the known-good passwords of many accounts; unless they were all \

@@ -34,13 +34,13 @@ impl Gate {
         let credential = self.cache.hasher().credential(LdapVersion::V3, name, password);
         let begun = self.present(name, password).begin(&credential, Source::local(), Protection::default());
         let (mut attempt, mut step) = match begun {
-            Lookup::Remembered(verdict) | Lookup::Stopped(verdict) => return Err(NoLease::Refused(verdict)),
+            Lookup::Remembered(verdict) | Lookup::Blocked(verdict) => return Err(NoLease::Refused(verdict)),
             Lookup::Open(attempt, step) => (attempt, step),
         };
         loop {
             let happened = match step {
                 Step::AwaitIdentical(ticket) => await_equal(ticket, limit).await,
-                Step::AskOwner => attempt.ask_owner(limit).await,
+                Step::AskCoordinator => attempt.ask_coordinator(limit).await,
                 Step::Send { unprotected: _ } => return Ok(attempt),
                 Step::Refuse { verdict, .. } => return Err(NoLease::Refused(verdict)),
                 Step::Fail(error) => return Err(NoLease::Failed(error)),

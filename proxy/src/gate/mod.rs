@@ -11,15 +11,15 @@
 mod account_lock;
 mod attempt;
 mod bind_outcome;
+mod blocks;
 mod effects;
 mod failure_stats;
 mod hashing_keys;
 mod lease;
 mod login_slots;
 mod password_change;
-mod reader_account;
+mod service_account;
 mod spraying;
-mod stops;
 mod unsaved;
 
 use std::collections::VecDeque;
@@ -36,13 +36,13 @@ use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
 pub use self::attempt::{Attempt, Lookup, Presented, Ticket, await_equal};
+pub use self::blocks::NewBlock;
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Age, CountsId, Date, Extent, HandedOverCounts, MAX_EVENTS, Parcel, SavedCounts};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
 pub use self::password_change::PasswordChange;
-pub use self::reader_account::ReaderAccountCoordinator;
+pub use self::service_account::ServiceAccountCoordinator;
 pub use self::spraying::SprayWatch;
-pub use self::stops::NewStop;
 use self::unsaved::Unsaved;
 pub use self::unsaved::Urgency;
 use crate::clock::Clock;
@@ -58,7 +58,7 @@ pub struct Gate {
     accounts: Accounts,
     login_slots: LoginSlots,
     sprays: SprayWatch,
-    new_stops: Mutex<Vec<NewStop>>,
+    new_blocks: Mutex<Vec<NewBlock>>,
     unknown_changes: Mutex<UnknownChanges>,
     unsaved: Unsaved,
     /// The start of the process, or the last removal of a hashing key.
@@ -83,7 +83,7 @@ impl Gate {
             accounts: Accounts::default(),
             login_slots: LoginSlots::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
-            new_stops: Mutex::default(),
+            new_blocks: Mutex::default(),
             unknown_changes: Mutex::default(),
             unsaved: Unsaved::default(),
             has_all_keys_since: Mutex::new(clock.now()),

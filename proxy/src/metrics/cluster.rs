@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub use bindproxy_core::decision::ask_owner::LeaseResult;
+pub use bindproxy_core::decision::ask_coordinator::LeaseResult;
 use prometheus::{IntCounter, IntGauge, IntGaugeVec};
 
 use super::histogram::Histogram;

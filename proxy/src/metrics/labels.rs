@@ -1,6 +1,6 @@
 //! The closed sets of label values, which limit the number of series.
 
-use bindproxy_core::decision::ask_owner::LeaseResult;
+use bindproxy_core::decision::ask_coordinator::LeaseResult;
 use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
@@ -65,7 +65,7 @@ closed_label! {
         /// Refused because its password has failed for many other accounts.
         SprayRefused = "spray_refused",
         /// Rejected regardless of the password, because the guess limit has blocked its source.
-        SourceStopped = "source_stopped",
+        SourceBlocked = "source_stopped",
         /// Without name and password.
         Anonymous = "anonymous",
         /// With any SASL mechanism. Always forwarded.
@@ -324,7 +324,7 @@ closed_label! {
         /// Removed by an administrator.
         Flushed = "flushed",
         /// A suspect server rejected the password, and turned out to reject correct passwords.
-        UpstreamDistrusted = "upstream_distrusted",
+        UpstreamSuspect = "upstream_distrusted",
     }
 }
 
@@ -499,7 +499,7 @@ core_label! {
 
 closed_label! {
     /// The reason why a server is degraded: it responds, but is used only while no other server is healthy.
-    SickReason {
+    DegradedReason {
         DatabaseUnavailable = "database_unavailable",
         EntriesMissing = "entries_missing",
         LoginsFail = "logins_fail",

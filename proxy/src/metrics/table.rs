@@ -2,15 +2,15 @@
 //!
 //! No label may contain a user, a DN, an address or anything derived from a password.
 
-use bindproxy_core::decision::ask_owner::LeaseResult;
+use bindproxy_core::decision::ask_coordinator::LeaseResult;
 use bindproxy_core::decision::unprotected::UnprotectedAttempt;
 use bindproxy_core::search_cache::invalidations::SearchRemoval;
 
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
-    ConnectFailure, CoreLabel as _, EndpointState, Lookup, MemberProblem, MessageDirection, MessageKind, Operation,
-    Origin, OwnReason, PeerState, PoolState, RelayResult, Reload, Removal, RequestResult, SearchLookup, SickReason,
-    StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
+    ConnectFailure, CoreLabel as _, DegradedReason, EndpointState, Lookup, MemberProblem, MessageDirection,
+    MessageKind, Operation, Origin, OwnReason, PeerState, PoolState, RelayResult, Reload, Removal, RequestResult,
+    SearchLookup, StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -150,11 +150,11 @@ families! {
     UPSTREAM_ENDPOINTS = Kind::Gauge, "bindproxy_upstream_endpoints",
         [UPSTREAM, closed("state", EndpointState::LABELS)],
         "The servers of the upstream, by state. These are the servers found by `discover`, or the single server in `host` or `socket`.";
-    UPSTREAM_SICK = Kind::Gauge, "bindproxy_upstream_sick", [UPSTREAM, closed("reason", SickReason::LABELS)],
+    UPSTREAM_DEGRADED = Kind::Gauge, "bindproxy_upstream_sick", [UPSTREAM, closed("reason", DegradedReason::LABELS)],
         "1 while a directory server of the upstream is degraded: it responds but cannot authenticate users, so the proxy prefers other servers.";
     UPSTREAM_CERTIFICATE_NOT_AFTER = Kind::Gauge, "bindproxy_upstream_certificate_not_after_timestamp_seconds", [UPSTREAM],
         "The earliest expiration time of the certificates that the directory server presents, as a Unix timestamp. Absent until a TLS handshake has succeeded, and for a pinned certificate.";
-    UPSTREAM_DISTRUSTED = Kind::Gauge, "bindproxy_upstream_distrusted", [UPSTREAM],
+    UPSTREAM_SUSPECT = Kind::Gauge, "bindproxy_upstream_distrusted", [UPSTREAM],
         "1 while the directory server is suspect: it rejects the known-good passwords of many accounts at once. The proxy clears these failures as soon as one of the passwords is accepted again.";
     UPSTREAM_CONNECTIONS = Kind::Gauge, "bindproxy_upstream_connections",
         [UPSTREAM, closed("state", PoolState::LABELS)],

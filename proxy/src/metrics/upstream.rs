@@ -6,7 +6,9 @@ use std::time::Duration;
 use prometheus::{IntCounter, IntCounterVec, IntGauge, IntGaugeVec};
 
 use super::histogram::{Histogram, HistogramFamily};
-use super::labels::{ConnectFailure, EndpointState, Operation, PoolState, SickReason, TimedOperation, UpstreamResult};
+use super::labels::{
+    ConnectFailure, DegradedReason, EndpointState, Operation, PoolState, TimedOperation, UpstreamResult,
+};
 use super::register::Registrar;
 use super::table;
 
@@ -18,7 +20,7 @@ pub struct UpstreamMetrics {
     pub endpoints_up: IntGauge,
     pub endpoints_down: IntGauge,
     /// 1 while the server is suspect: it rejects known-good passwords of many accounts at once.
-    pub distrusted: IntGauge,
+    pub suspect: IntGauge,
     /// 1 while logged-in clients hold all connections.
     pub exhausted: IntGauge,
     pub sharing: IntGauge,
@@ -40,7 +42,7 @@ struct Counters {
     requests: Vec<Vec<IntCounter>>,
     durations: Vec<Histogram>,
     connect_failures: Vec<IntCounter>,
-    sick: Vec<IntGauge>,
+    degraded: Vec<IntGauge>,
     /// Holds the metric family rather than a series, because the series exists only while the expiry time is known.
     certificates: IntGaugeVec,
 }
@@ -70,8 +72,8 @@ impl UpstreamMetrics {
         self.counters.durations[TimedOperation::from(operation) as usize].observe_alike(taken, count);
     }
 
-    pub fn sick(&self, reason: SickReason) -> &IntGauge {
-        &self.counters.sick[reason as usize]
+    pub fn degraded(&self, reason: DegradedReason) -> &IntGauge {
+        &self.counters.degraded[reason as usize]
     }
 
     /// Records the expiry time of the certificates of `upstream`, in seconds since 1970.
@@ -94,8 +96,8 @@ pub(super) struct UpstreamFamilies {
     endpoints: IntGaugeVec,
     exhausted: IntGaugeVec,
     sharing: IntGaugeVec,
-    distrusted: IntGaugeVec,
-    sick: IntGaugeVec,
+    suspect: IntGaugeVec,
+    degraded: IntGaugeVec,
     certificates: IntGaugeVec,
     connections: IntGaugeVec,
     shared_sessions: IntGaugeVec,
@@ -112,8 +114,8 @@ impl UpstreamFamilies {
             endpoints: registrar.gauges(&table::UPSTREAM_ENDPOINTS),
             exhausted: registrar.gauges(&table::UPSTREAM_EXHAUSTED),
             sharing: registrar.gauges(&table::UPSTREAM_SHARING),
-            distrusted: registrar.gauges(&table::UPSTREAM_DISTRUSTED),
-            sick: registrar.gauges(&table::UPSTREAM_SICK),
+            suspect: registrar.gauges(&table::UPSTREAM_SUSPECT),
+            degraded: registrar.gauges(&table::UPSTREAM_DEGRADED),
             certificates: registrar.gauges(&table::UPSTREAM_CERTIFICATE_NOT_AFTER),
             connections: registrar.gauges(&table::UPSTREAM_CONNECTIONS),
             shared_sessions: registrar.gauges(&table::SHARED_SESSIONS),
@@ -150,7 +152,7 @@ impl UpstreamFamilies {
             up: self.up.with_label_values(&[upstream]),
             endpoints_up: self.endpoints.with_label_values(&[upstream, EndpointState::Up.label()]),
             endpoints_down: self.endpoints.with_label_values(&[upstream, EndpointState::Down.label()]),
-            distrusted: self.distrusted.with_label_values(&[upstream]),
+            suspect: self.suspect.with_label_values(&[upstream]),
             exhausted: self.exhausted.with_label_values(&[upstream]),
             sharing: self.sharing.with_label_values(&[upstream]),
             idle: self.connections.with_label_values(&[upstream, PoolState::Idle.label()]),
@@ -162,9 +164,9 @@ impl UpstreamFamilies {
                 requests,
                 durations: durations.collect(),
                 connect_failures: failures.collect(),
-                sick: SickReason::LABELS
+                degraded: DegradedReason::LABELS
                     .iter()
-                    .map(|reason| self.sick.with_label_values(&[upstream, reason]))
+                    .map(|reason| self.degraded.with_label_values(&[upstream, reason]))
                     .collect(),
                 certificates: self.certificates.clone(),
             }),
@@ -182,11 +184,11 @@ impl UpstreamFamilies {
         let _ = self.up.remove_label_values(&[upstream]);
         let _ = self.exhausted.remove_label_values(&[upstream]);
         let _ = self.sharing.remove_label_values(&[upstream]);
-        let _ = self.distrusted.remove_label_values(&[upstream]);
+        let _ = self.suspect.remove_label_values(&[upstream]);
         let _ = self.shared_sessions.remove_label_values(&[upstream]);
         let _ = self.certificates.remove_label_values(&[upstream]);
-        for reason in SickReason::LABELS {
-            let _ = self.sick.remove_label_values(&[upstream, reason]);
+        for reason in DegradedReason::LABELS {
+            let _ = self.degraded.remove_label_values(&[upstream, reason]);
         }
         for state in EndpointState::LABELS {
             let _ = self.endpoints.remove_label_values(&[upstream, state]);

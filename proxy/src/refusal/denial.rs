@@ -20,13 +20,13 @@ macro_rules! denials {
 }
 
 denials! {
-    HeldBack: "softLockout throttled the bind because the account is close to a lockout; `bindproxy explain` shows \
+    Throttled: "softLockout throttled the bind because the account is close to a lockout; `bindproxy explain` shows \
          what to do";
     NoAccount: "no account matches the bind name, and softLockout.unresolvedNames is Refuse; correct the name in the \
          client, or correct directory.baseDNs";
     Sprayed: "the password has failed for many accounts, and spraying.mode is Refuse; if the password is correct, run \
          `bindproxy flush` with the name, and ask the user to change the password";
-    Stopped: "too many passwords were tried for the account, so softLockout.extraGuesses has blocked this source; \
+    Blocked: "too many passwords were tried for the account, so softLockout.extraGuesses has blocked this source; \
          `bindproxy explain` shows when the block ends";
     ApiAccess: "the client is not allowed to use the API; see admin.tokenFile";
     PageAccess: "the client is not allowed to view the status page; see statusPage.login and statusPage.proxyLogin";
@@ -40,10 +40,10 @@ impl Denial {
     pub fn of_bind(reason: RefusalReason) -> Option<Self> {
         match reason {
             RefusalReason::StillWrong | RefusalReason::Coalesced => None,
-            RefusalReason::HeldBack { began_at: _ } => Some(Self::HeldBack),
+            RefusalReason::Throttled { began_at: _ } => Some(Self::Throttled),
             RefusalReason::NoAccount => Some(Self::NoAccount),
             RefusalReason::Sprayed => Some(Self::Sprayed),
-            RefusalReason::Stopped => Some(Self::Stopped),
+            RefusalReason::Blocked => Some(Self::Blocked),
         }
     }
 

@@ -34,7 +34,7 @@ causes! {
         "all connections to the directory are in use; raise upstreamPolicy.maxConnections";
     HeldByClients: BUSY, "clients hold all connections to the directory; raise upstreamPolicy.maxConnections",
         "clients that stay connected hold all connections to the directory; raise upstreamPolicy.maxConnections";
-    OwnerUnreachable: BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again",
+    CoordinatorUnreachable: BUSY, "the cluster member that coordinates binds for this account cannot be reached; try again",
         "the coordinating member for the account cannot be reached; check the network between the cluster members";
     FailuresUnknown: BUSY, "the proxy cannot read the account's failure count; try again",
         "softLockout could not read an account's state in time; run `bindproxy check --connect`";

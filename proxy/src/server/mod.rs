@@ -44,7 +44,7 @@ use crate::cluster::roster::Peer;
 use crate::cluster::start::{Bound, ClusterError};
 use crate::cluster::waiter::Waiter;
 use crate::config::Loaded;
-use crate::gate::{ReaderAccountCoordinator, Urgency};
+use crate::gate::{ServiceAccountCoordinator, Urgency};
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};
 use crate::metrics::Metrics;
 use crate::net::event_loop;
@@ -111,7 +111,7 @@ impl Server {
         let clock = Clock::start();
         let first = discovery::at_start(first, clock)?;
         let shared = Shared::new(clock, cache, ClusterClock::seeded(clock), metrics, workers);
-        coordinate_reader(&first, &shared);
+        coordinate_service_account(&first, &shared);
         shared.configure_searches(&loaded.config, &settings::policy(loaded, &random_key).keys);
         shared.gate.sprays().configure(&loaded.config);
         let role = if membership.is_some() { Role::Member } else { Role::Single };
@@ -199,9 +199,9 @@ impl Server {
 
 /// Lets the members of the cluster try the service account's password one after the other. If it is wrong and all tried
 /// it at once, they could lock that account.
-fn coordinate_reader(settings: &Settings, shared: &Shared) {
-    if let Some(reader) = &settings.targets.reader {
-        reader.coordinate(Arc::new(ReaderAccountCoordinator(shared.gate.clone())));
+fn coordinate_service_account(settings: &Settings, shared: &Shared) {
+    if let Some(service_account) = &settings.targets.service_account {
+        service_account.coordinate(Arc::new(ServiceAccountCoordinator(shared.gate.clone())));
     }
 }
 

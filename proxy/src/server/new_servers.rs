@@ -16,16 +16,16 @@ use parking_lot::Mutex;
 
 use crate::admin::logins::{LoginProblem, Logins};
 use crate::config::{Loaded, Upstream};
-use crate::gate::ReaderAccountCoordinator;
+use crate::gate::ServiceAccountCoordinator;
 use crate::metrics::Metrics;
 use crate::upstream::check::{self, diagnosis};
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
-use crate::upstream::health::view::{ReaderView, View};
+use crate::upstream::health::view::{ServiceAccountView, View};
 use crate::upstream::server::Target;
 use crate::upstream::server::suffixes::different_directories;
-use crate::upstream::service_account::{Reader, ServerChange, Trial};
+use crate::upstream::service_account::{ServerChange, ServiceAccount, Trial};
 use crate::upstream::targets::Targets;
 use crate::worker::Shared;
 
@@ -70,7 +70,7 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
     };
     let upstreams = loaded.config.upstreams.iter().map(|upstream| question.ask_upstream(upstream));
     let Err(obstacles) = first_answer(upstreams.collect()).await else { return Ok(()) };
-    let change = ServerChange::new(loaded, question.asked.lock().iter(), present.reader.as_deref());
+    let change = ServerChange::new(loaded, question.asked.lock().iter(), present.service_account.as_deref());
     let mut faults = Vec::new();
     let mut hiding = Vec::new();
     for obstacle in obstacles {
@@ -83,11 +83,13 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
     // proxy would not cache it.
     hiding.sort_by_key(|(priority, target, _)| (*priority, target.name.clone()));
     for (_, target, view) in &hiding {
-        let reader = trial.reader(&change, &question.metrics);
-        if let Some(reader) = &reader {
-            reader.coordinate(Arc::new(ReaderAccountCoordinator(shared.gate.clone())));
+        let service_account = trial.service_account(&change, &question.metrics);
+        if let Some(service_account) = &service_account {
+            service_account.coordinate(Arc::new(ServiceAccountCoordinator(shared.gate.clone())));
         }
-        let Some(fault) = question.fault_after_login(target, view, reader.as_ref()).await else { return Ok(()) };
+        let Some(fault) = question.fault_after_login(target, view, service_account.as_ref()).await else {
+            return Ok(());
+        };
         faults.push(format!("{}: {fault}", target.name));
     }
     // Sort to get the same text at each attempt. Otherwise, the operator would rewrite the status every time.
@@ -139,7 +141,7 @@ impl Question<'_> {
     async fn ask_server(&self, target: &Arc<Target>, priority: u32) -> Result<(), Vec<Obstacle>> {
         let obstacle = match self.ask_anonymously(target).await {
             Ok(None) => {
-                self.trial.note_entries_at(target, self.present.reader.as_deref());
+                self.trial.note_entries_at(target, self.present.service_account.as_deref());
                 return Ok(());
             }
             Ok(Some(view)) => Obstacle::ShowsNoEntries { priority, target: target.clone(), view },
@@ -183,17 +185,20 @@ impl Question<'_> {
         &self,
         target: &Arc<Target>,
         anonymous: &View,
-        reader: Option<&Reader>,
+        service_account: Option<&ServiceAccount>,
     ) -> Option<String> {
         let mut view = self.standby_view(target);
-        if view.is_none() && reader.is_some() {
-            view = check::inspect(&self.dialer, target, self.present, reader, self.limit())
+        if view.is_none() && service_account.is_some() {
+            view = check::inspect(&self.dialer, target, self.present, service_account, self.limit())
                 .await
                 .ok()
                 .map(|(_, view)| view);
         }
         match view {
-            Some(view) if view.shown_bases().next().is_some() && matches!(view.reader, ReaderView::LoggedIn(_)) => {
+            Some(view)
+                if view.shown_bases().next().is_some()
+                    && matches!(view.service_account, ServiceAccountView::LoggedIn(_)) =>
+            {
                 self.difference(&view)
             }
             // A login alone proves nothing, because the root DN can log in at an empty server.
@@ -205,7 +210,9 @@ impl Question<'_> {
     fn standby_view(&self, target: &Target) -> Option<View> {
         let standby = self.present.iter().find(|it| it.endpoint == target.endpoint)?;
         let mut views = standby.state.addresses.listed().into_iter().filter_map(|it| it.health().view().cloned());
-        views.find(|view| matches!(view.reader, ReaderView::LoggedIn(_)) && self.difference(view).is_none())
+        views.find(|view| {
+            matches!(view.service_account, ServiceAccountView::LoggedIn(_)) && self.difference(view).is_none()
+        })
     }
 
     /// Returns why a server with this view cannot authenticate the users of the working servers. Their last answers count

@@ -18,7 +18,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) async fn notify_when_ready(status: Arc<Status>, reloader: Arc<Reloader>, requires_directory: bool) {
     let mut reported = None;
     while !status.started() || (requires_directory && status.readiness().admission() != Admission::Admitted) {
-        if status.readiness().admission() == Admission::HeldBack
+        if status.readiness().admission() == Admission::KeptUnready
             && let Some(faults) = reloader.faults_of_all_servers().filter(|faults| reported.as_ref() != Some(faults))
         {
             let cause = format!("only other members reach a directory server: {faults}");

@@ -63,14 +63,14 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
         tokio::time::sleep(SWEEP_INTERVAL).await;
         gate.follow_unknown_changes(SWEEP_INTERVAL);
         let suspects = gate.cache().withdraw_suspects(gate.time().now());
-        shared.metrics.cache().removed(Removal::UpstreamDistrusted, suspects.failures as u64);
+        shared.metrics.cache().removed(Removal::UpstreamSuspect, suspects.failures as u64);
         gate.publish(suspects.effects);
         let targets = settings.load().targets.clone();
         let is_any_healthy = targets.has_healthy_server();
         for target in targets.with_unlisted() {
-            let is_distrusted = gate.cache().distrusts(&target.name);
+            let is_suspect = gate.cache().suspects(&target.name);
             for address in target.state.addresses.all() {
-                if let Some(failures) = target.sweep(&address, is_distrusted, is_any_healthy, shared.clock.now()) {
+                if let Some(failures) = target.sweep(&address, is_suspect, is_any_healthy, shared.clock.now()) {
                     gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
                     shared.searches.flush_all();
                 }

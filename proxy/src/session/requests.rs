@@ -215,13 +215,13 @@ impl Session {
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }
-            (BindPlan::Stopped(verdict), Some(parsed))
+            (BindPlan::Blocked(verdict), Some(parsed))
                 if self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
             {
                 self.become_anonymous();
                 verdict.write_response_to(parsed.name, to_client, peek.message_id, parsed.asks_for_password_policy());
                 self.record_ending(Ending::Refused(verdict.code()));
-                BindReport::new(self).stopped(parsed.name);
+                BindReport::new(self).blocked(parsed.name);
                 self.worker.shared.metrics.request_cached(began.elapsed());
                 Handled::Done
             }

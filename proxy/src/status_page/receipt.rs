@@ -1,7 +1,7 @@
 //! The result of clearing cached failures. It is carried in the URL of the result page, so that every member can show
 //! it, and reloading the page does not clear them again.
 
-use bindproxy_help_desk::api::{FlushReport, StopReport, Unresolved};
+use bindproxy_help_desk::api::{BlockReport, FlushReport, Unresolved};
 use serde::{Deserialize, Serialize};
 
 use super::cookie::Signer;
@@ -32,7 +32,7 @@ impl Outcome {
     pub(super) fn of(flushed: Result<FlushReport, Unresolved>) -> Self {
         match flushed {
             Ok(FlushReport { no_match: None, unreachable, lasting, blocks, .. }) => {
-                let ended_blocks = blocks.iter().flat_map(|it| &it.ended).map(StopReport::ended_sentence).collect();
+                let ended_blocks = blocks.iter().flat_map(|it| &it.ended).map(BlockReport::ended_sentence).collect();
                 Self::Cleared { unreachable, lasting, ended_blocks }
             }
             Ok(_) | Err(_) => Self::NoMatch,

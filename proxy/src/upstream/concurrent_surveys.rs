@@ -14,7 +14,7 @@ use super::connection::UpstreamConnection;
 use super::connection::connect::Dialer;
 use super::server::Target;
 use super::server::permits::Permits;
-use super::service_account::{ReadError, Reader};
+use super::service_account::{ReadError, ServiceAccount};
 use super::unpooled_reads::InquiryError;
 
 /// `None` if the server was not asked.
@@ -24,34 +24,41 @@ pub(super) type SurveyResult = Option<Result<Arc<Directory>, InquiryError>>;
 pub(super) async fn run(
     dialer: &Dialer,
     targets: &[&Arc<Target>],
-    reader: &Reader,
+    service_account: &ServiceAccount,
     limit: Duration,
 ) -> Vec<SurveyResult> {
-    let mut results = once(dialer, targets, reader, limit).await;
+    let mut results = once(dialer, targets, service_account, limit).await;
     for (target, result) in targets.iter().zip(&mut results) {
-        if matches!(result, Some(Ok(_))) && reader.has_new_evidence_for(&target.name) {
-            *result = once(dialer, &[target], reader, limit).await.pop().flatten();
+        if matches!(result, Some(Ok(_))) && service_account.has_new_evidence_for(&target.name) {
+            *result = once(dialer, &[target], service_account, limit).await.pop().flatten();
         }
     }
     results
 }
 
-async fn once(dialer: &Dialer, targets: &[&Arc<Target>], reader: &Reader, limit: Duration) -> Vec<SurveyResult> {
+async fn once(
+    dialer: &Dialer,
+    targets: &[&Arc<Target>],
+    service_account: &ServiceAccount,
+    limit: Duration,
+) -> Vec<SurveyResult> {
     let mut surveys = Vec::new();
     let mut last_turn = None;
     for target in targets {
         let (turn, end_of_turn) = oneshot::channel();
         let previous_turn = last_turn.replace(end_of_turn);
         surveys.push(async move {
-            let connection = connect(dialer, target, reader, limit, targets.len() > 1).await;
+            let connection = connect(dialer, target, service_account, limit, targets.len() > 1).await;
             if let Some(previous_turn) = previous_turn {
                 let _ = previous_turn.await;
             }
             let result = match connection? {
-                Ok(mut connection) => reader.survey_in_turn(&mut connection, limit, turn).await.map_err(Into::into),
+                Ok(mut connection) => {
+                    service_account.survey_in_turn(&mut connection, limit, turn).await.map_err(Into::into)
+                }
                 Err(error) => Err(error),
             };
-            reader.note_survey_attempt();
+            service_account.note_survey_attempt();
             Some(result)
         });
     }
@@ -63,7 +70,7 @@ async fn once(dialer: &Dialer, targets: &[&Arc<Target>], reader: &Reader, limit:
 async fn connect(
     dialer: &Dialer,
     target: &Arc<Target>,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     limit: Duration,
     has_rivals: bool,
 ) -> Option<Result<UpstreamConnection, InquiryError>> {
@@ -72,10 +79,10 @@ async fn connect(
         Ok(connection) => connection,
         Err(error) => return Some(Err(error.into())),
     };
-    if !has_rivals || reader.id().is_none() {
+    if !has_rivals || service_account.id().is_none() {
         return Some(Ok(connection));
     }
-    Some(match reader.await_response(&mut connection, limit).await {
+    Some(match service_account.await_response(&mut connection, limit).await {
         Ok(()) => Ok(connection),
         Err(silence @ ReadError::TakesNoBinds(_)) => Err(silence.into()),
         // Some servers close the connection of an anonymous client, but accept logins.

@@ -16,7 +16,7 @@ use super::targets::Targets;
 /// Health plays no part: while the PDC emulator is down, there is nothing to correct in the configuration.
 pub fn warning(targets: &Targets, target: &Arc<Target>, directory: &Directory) -> Option<String> {
     let domain = &directory.domain;
-    let has_soft_lockout = targets.reader.as_ref()?.soft_lockout.is_some();
+    let has_soft_lockout = targets.service_account.as_ref()?.soft_lockout.is_some();
     if !has_soft_lockout || domain.is_pdc_emulator(domain.controller.as_ref()?)? || !targets.has_best_priority(target) {
         return None;
     }

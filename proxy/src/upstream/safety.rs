@@ -27,8 +27,11 @@ impl Circumstances {
 
 pub fn options(targets: &Targets) -> Options<'_> {
     Options {
-        reads_accounts: targets.reader.is_some(),
-        soft_lockout: targets.reader.as_ref().and_then(|reader| reader.soft_lockout.as_ref()),
+        reads_accounts: targets.service_account.is_some(),
+        soft_lockout: targets
+            .service_account
+            .as_ref()
+            .and_then(|service_account| service_account.soft_lockout.as_ref()),
         lockout: targets.lockout,
         in_shadow: targets.in_shadow,
         ttls: targets.ttls,
@@ -38,13 +41,13 @@ pub fn options(targets: &Targets) -> Options<'_> {
 /// `target` is `None` for an upstream without servers.
 pub fn assess(targets: &Targets, target: Option<&Target>, survey: Survey<'_>, circumstances: Circumstances) -> Safety {
     let Circumstances { has_different_key, weakest_member, is_bypassed, now } = circumstances;
-    let reader = targets.reader.as_deref();
+    let service_account = targets.service_account.as_deref();
     let observed = Observed {
-        too_many_logins: reader.is_some_and(|reader| reader.has_too_many_logins()),
-        invisible_accounts: reader.zip(target).is_some_and(|(reader, target)| {
-            reader
+        too_many_logins: service_account.is_some_and(|service_account| service_account.has_too_many_logins()),
+        invisible_accounts: service_account.zip(target).is_some_and(|(service_account, target)| {
+            service_account
                 .directory(&target.name)
-                .is_some_and(|it| reader.invisible_logins(&target.name, |all| all.is_risk(&it)))
+                .is_some_and(|it| service_account.invisible_logins(&target.name, |all| all.is_risk(&it)))
         }),
         unrecognized_rejection: target.is_some_and(|it| {
             it.answers.has_unrecognized_rejection(|verdict| targets.rules.has_rule_for(verdict), now)

@@ -51,17 +51,18 @@ impl Probes {
 
     /// Probes the other servers too, or a search would wait for each one that hangs in turn.
     fn probe_all(self: &Arc<Self>, began: ProcessTick, dialer: &Arc<Dialer>, targets: &Targets) {
-        let Some(reader) = &targets.reader else { return };
+        let Some(service_account) = &targets.service_account else { return };
         let (now, permits) = (dialer.clock.now(), Permits::new(u32::MAX));
         let mut probes = self.0.lock();
         probes.retain(|_, probe| !matches!(probe, Probe::Answered(at) if *at < began || now.since(*at) >= PROBE_PAUSE));
         for target in targets.iter() {
             let Some(permit) = permits.try_take().filter(|_| !probes.contains_key(&target.name)) else { continue };
             probes.insert(target.name.clone(), Probe::Sent(now));
-            let (this, dialer, target, reader) = (self.clone(), dialer.clone(), target.clone(), reader.clone());
+            let (this, dialer, target, service_account) =
+                (self.clone(), dialer.clone(), target.clone(), service_account.clone());
             tokio::spawn(async move {
                 // An error also shows that the server responds. The waiting search reports its own error.
-                let _ = unpooled_reads::probe(&dialer, &target, permit, &reader, PROBE_LIMIT).await;
+                let _ = unpooled_reads::probe(&dialer, &target, permit, &service_account, PROBE_LIMIT).await;
                 this.end(&target.name, dialer.clock.now());
             });
         }

@@ -60,9 +60,9 @@ pub async fn run(
             }
         };
         let is_requested = async {
-            let Some(reader) = &targets.reader else { return std::future::pending().await };
+            let Some(service_account) = &targets.service_account else { return std::future::pending().await };
             tokio::time::sleep(POLL_INTERVAL).await;
-            reader.survey_request().await;
+            service_account.survey_request().await;
         };
         tokio::select! {
             biased;
@@ -80,12 +80,12 @@ async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'
     let servers = targets.representatives().into_iter();
     let mut round: Vec<_> =
         servers.map(|target| Surveyed { target, result: None, is_down: is_stalled(target) }).collect();
-    let Some(reader) = &targets.reader else { return round };
+    let Some(service_account) = &targets.service_account else { return round };
     let asked: Vec<_> = round.iter().filter(|it| !it.is_down).map(|it| it.target).collect();
     if asked.len() < round.len() {
-        reader.note_survey_attempt();
+        service_account.note_survey_attempt();
     }
-    let results = concurrent_surveys::run(dialer, &asked, reader, limit).await;
+    let results = concurrent_surveys::run(dialer, &asked, service_account, limit).await;
     for (surveyed, result) in round.iter_mut().filter(|it| !it.is_down).zip(results) {
         surveyed.is_down = matches!(&result, Some(Err(error)) if error.is_outage(surveyed.target));
         surveyed.result = result;
@@ -99,10 +99,10 @@ impl Surveyed<'_> {
     }
 
     fn interval(&self, targets: &Targets) -> Duration {
-        let reader = targets.reader.as_ref();
+        let service_account = targets.service_account.as_ref();
         if matches!(self.result, Some(Err(InquiryError::Read(ReadError::CredentialsRefused(_))))) {
             INTERVAL_WHILE_REFUSED
-        } else if reader.is_some_and(|it| it.awaits_confirmation(&self.target.name)) {
+        } else if service_account.is_some_and(|it| it.awaits_confirmation(&self.target.name)) {
             CONFIRMATION_DELAY
         } else {
             POLICY_DISCOVERY_INTERVAL
@@ -117,7 +117,7 @@ impl Surveyed<'_> {
             Ok(directory) => {
                 let role = pdc_emulator::warning(targets, self.target, directory);
                 let warnings = role.into_iter().chain(own_expiry::urgent_warning(directory, dialer.clock));
-                (targets.reader.as_ref()?.access_to(directory), safety, warnings.collect())
+                (targets.service_account.as_ref()?.access_to(directory), safety, warnings.collect())
             }
         })
     }

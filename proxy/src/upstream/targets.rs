@@ -19,7 +19,7 @@ use super::server::route::{Route, Standing};
 use super::server::session_slots::HeldByClients;
 use super::server::suffixes;
 use super::server::{Target, TargetState};
-use super::service_account::Reader;
+use super::service_account::ServiceAccount;
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::metrics::Metrics;
@@ -33,7 +33,7 @@ pub enum Tier {
     /// down.
     Down,
     /// The server answers, but logins may fail there. That is worse for a client than waiting.
-    Sick,
+    Degraded,
     /// The server rejects correct passwords with result 49. Even no answer from a stalled server is better.
     Empty,
 }
@@ -42,8 +42,8 @@ impl Tier {
     fn of_unhealthy(state: &TargetState, now: ProcessTick) -> Self {
         if state.lacks_entries(now) {
             Self::Empty
-        } else if state.was_last_seen_sick() {
-            Self::Sick
+        } else if state.was_last_seen_degraded() {
+            Self::Degraded
         } else {
             Self::Down
         }
@@ -72,7 +72,7 @@ pub struct Targets {
     /// Marks the health checks of this process.
     pub check_mark: CheckMark,
     /// Reads the state of accounts, if `directory` is configured.
-    pub reader: Option<Arc<Reader>>,
+    pub service_account: Option<Arc<ServiceAccount>>,
     /// The configured lockout policy.
     pub lockout: Option<Lockout>,
     /// True if a listener is in shadow mode.
@@ -109,7 +109,7 @@ impl Targets {
             policy: config.upstream_policy.clone(),
             request_password_policy: config.cache.request_password_policy,
             check_mark,
-            reader: Reader::build(loaded, metrics),
+            service_account: ServiceAccount::build(loaded, metrics),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
             removal: Removal::WhenReplaced,
@@ -126,14 +126,14 @@ impl Targets {
     /// Lists the servers of all upstreams, and tells the reader which one comes first.
     fn with_servers(mut self) -> Arc<Self> {
         self.list = self.upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect();
-        if let Some(reader) = &self.reader {
-            reader.prefer(self.preferred().map(|target| target.name.clone()));
+        if let Some(service_account) = &self.service_account {
+            service_account.prefer(self.preferred().map(|target| target.name.clone()));
         }
         Arc::new(self)
     }
 
-    pub fn after_reload(&self, reader: Option<Arc<Reader>>, removal: Removal) -> Arc<Self> {
-        Self { reader, removal, ..self.clone() }.with_servers()
+    pub fn after_reload(&self, service_account: Option<Arc<ServiceAccount>>, removal: Removal) -> Arc<Self> {
+        Self { service_account, removal, ..self.clone() }.with_servers()
     }
 
     /// Returns the preferred server, at which the service account's password gets a separate attempt.
@@ -243,7 +243,7 @@ impl Targets {
 
     /// Returns true if there are several servers, of a kind that [pins accounts](Kind::pins_accounts).
     pub fn pins_accounts(&self) -> bool {
-        let kind = |target: &Arc<Target>| Some(self.reader.as_ref()?.directory(&target.name)?.kind);
+        let kind = |target: &Arc<Target>| Some(self.service_account.as_ref()?.directory(&target.name)?.kind);
         self.list.len() > 1 && self.list.iter().any(|target| kind(target).is_some_and(Kind::pins_accounts))
     }
 
@@ -259,7 +259,8 @@ impl Targets {
         account: Option<AccountId>,
         reachable: impl Fn(&Target) -> bool,
     ) -> Vec<&Arc<Target>> {
-        let has_soft_lockout = self.reader.as_ref().is_some_and(|reader| reader.soft_lockout.is_some());
+        let has_soft_lockout =
+            self.service_account.as_ref().is_some_and(|service_account| service_account.soft_lockout.is_some());
         if let Some(account) = account.filter(|_| has_soft_lockout && self.pins_accounts()) {
             let order = |is_usable| self.order(Some(NameHash::of_account(account)), 0, is_usable);
             return Vec::from_iter(order(TargetState::is_healthy).chain(order(|_| true)).find(|it| reachable(it)));

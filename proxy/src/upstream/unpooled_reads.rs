@@ -10,7 +10,7 @@ use super::connection::connect::{ConnectError, Dialer};
 use super::server::Target;
 use super::server::permits::Permit;
 use super::service_account::search::Found;
-use super::service_account::{ReadError, Reader};
+use super::service_account::{ReadError, ServiceAccount};
 use crate::codec::search::Search;
 
 #[derive(Debug, Error)]
@@ -38,11 +38,11 @@ pub async fn survey(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     limit: Duration,
 ) -> Result<Arc<Directory>, InquiryError> {
     let mut connection = dialer.connect(target, permit, limit).await?;
-    Ok(reader.survey(&mut connection, limit).await?)
+    Ok(service_account.survey(&mut connection, limit).await?)
 }
 
 /// Reads the state of an account.
@@ -50,12 +50,12 @@ pub async fn account(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     name: &[u8],
     limit: Duration,
 ) -> Result<AccountState, InquiryError> {
     let mut connection = dialer.connect(target, permit, limit).await?;
-    Ok(reader.read(&mut connection, name, limit).await?)
+    Ok(service_account.read(&mut connection, name, limit).await?)
 }
 
 /// Runs the searches that `searches` returns for the directory of `target`.
@@ -63,12 +63,12 @@ pub async fn ask(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     searches: impl FnOnce(&Directory) -> Vec<Search>,
     limit: Duration,
 ) -> Result<Found, InquiryError> {
     let mut connection = dialer.connect(target, permit, limit).await?;
-    Ok(reader.ask(&mut connection, searches, limit).await?)
+    Ok(service_account.ask(&mut connection, searches, limit).await?)
 }
 
 /// Waits until `target` answers a search, with any result.
@@ -76,9 +76,9 @@ pub async fn probe(
     dialer: &Dialer,
     target: &Arc<Target>,
     permit: Permit,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     limit: Duration,
 ) -> Result<(), InquiryError> {
     let mut connection = dialer.connect(target, permit, limit).await?;
-    Ok(reader.probe(&mut connection, limit).await?)
+    Ok(service_account.probe(&mut connection, limit).await?)
 }

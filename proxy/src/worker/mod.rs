@@ -334,7 +334,7 @@ impl Worker {
         self.pool.sweep();
         self.pool.test_failing_servers();
         if !self.is_draining() {
-            self.pool.refill_reader_connections(self.shared.workers.get().map_or(1, Vec::len));
+            self.pool.refill_service_account_connections(self.shared.workers.get().map_or(1, Vec::len));
         }
         self.groups.sweep();
         let workers = self.shared.workers.get().into_iter().flatten();

@@ -43,7 +43,8 @@ pub struct PodStatus {
     /// True if the pod is kept unready: it has never reached a directory server although another member has, so
     /// `/readyz?requireDirectory=true` fails.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub held_back: bool,
+    #[serde(rename = "heldBack")]
+    pub kept_unready: bool,
     /// Absent without `cache.stateFile`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_file: Option<StateFileReport>,

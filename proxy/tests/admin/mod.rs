@@ -110,7 +110,7 @@ impl AdminApi for BindCache {
             config_error_since: None,
             ready: true,
             draining: false,
-            held_back: false,
+            kept_unready: false,
             state_file: None,
             upstreams: vec![UpstreamHealth {
                 name: "dc1".to_owned(),

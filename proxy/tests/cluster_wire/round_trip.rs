@@ -90,7 +90,7 @@ fn event() -> impl Strategy<Value = Fact> {
         wrong.prop_map(|(presented, validity, until, level, spent, shown_by)| {
             EventKind::Failed(FailedAttempt { presented, validity, until, level, spent, shown_by })
         }),
-        (presented(), any::<u8>()).prop_map(|(presented, tries)| EventKind::HeldBack { presented, tries }),
+        (presented(), any::<u8>()).prop_map(|(presented, tries)| EventKind::Throttled { presented, tries }),
         any::<u32>().prop_map(|spent| EventKind::HoldBegan { spent }),
         version().prop_map(|version| version.map_or(EventKind::FailuresForgotten, EventKind::ChangedUnseen)),
         version().prop_map(|version| version.map_or(EventKind::FailuresForgotten, EventKind::Changed)),

@@ -208,9 +208,9 @@ fn a_certificate_that_other_members_would_refuse_is_an_error() {
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         params.distinguished_name.push(DnType::OrganizationName, "one side only");
     });
-    let stranger = Folder::furnished();
-    folder.write("stranger.crt", std::fs::read(stranger.path().join("member.crt")).unwrap());
-    folder.write("stranger.key", std::fs::read(stranger.path().join("member.key")).unwrap());
+    let foreign = Folder::furnished();
+    folder.write("stranger.crt", std::fs::read(foreign.path().join("member.crt")).unwrap());
+    folder.write("stranger.key", std::fs::read(foreign.path().join("member.key")).unwrap());
     let refused = |name: &str, expected: &str| {
         let files = [("certificateFile", &*format!("{name}.crt")), ("keyFile", &*format!("{name}.key"))];
         expect_in(&folder, &text(&files), &[expected]);
@@ -236,7 +236,7 @@ fn a_certificate_that_other_members_would_refuse_is_an_error() {
              was issued for; after a renewal both files change"],
     );
     // Both generations of the CA, during a rotation.
-    let bundle = [folder.path(), stranger.path()].map(|path| std::fs::read(path.join("ca.crt")).unwrap()).concat();
+    let bundle = [folder.path(), foreign.path()].map(|path| std::fs::read(path.join("ca.crt")).unwrap()).concat();
     folder.write("both.crt", bundle);
     for name in ["member", "stranger"] {
         let files = [

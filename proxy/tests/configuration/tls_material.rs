@@ -140,17 +140,18 @@ fn a_certificate_of_another_ca_or_for_another_name_is_rejected() {
     let (client, server) = client_and_server_configs(&loaded);
     assert!(matches!(handshake(&loaded, client, server).unwrap_err(), rustls::Error::InvalidCertificate(_)));
 
-    let stranger = Folder::furnished().load(&text("", "")).unwrap();
+    let foreign_folder = Folder::furnished().load(&text("", "")).unwrap();
     let loaded = folder.load(&text("", "")).unwrap();
     let refused =
-        handshake(&loaded, client_and_server_configs(&loaded).0, client_and_server_configs(&stranger).1).unwrap_err();
+        handshake(&loaded, client_and_server_configs(&loaded).0, client_and_server_configs(&foreign_folder).1)
+            .unwrap_err();
     assert!(matches!(refused, rustls::Error::InvalidCertificate(_)), "{refused}");
 }
 
 #[test]
 fn client_certificates_are_ignored_optional_or_required_as_configured() {
     let folder = Folder::furnished();
-    let stranger = Folder::furnished();
+    let foreign_folder = Folder::furnished();
     let with = ", certificateFile: client.crt, keyFile: client.key";
     for (asked, without_passes) in [("None", true), ("Optional", true), ("Required", false)] {
         let ca = if asked == "None" { "" } else { ", clientCAFile: ca.crt" };
@@ -167,7 +168,7 @@ fn client_certificates_are_ignored_optional_or_required_as_configured() {
 
         // A certificate of a foreign CA, shown by a client that trusts ours.
         for name in ["client.crt", "client.key"] {
-            let foreign = std::fs::read(stranger.path().join(name)).unwrap();
+            let foreign = std::fs::read(foreign_folder.path().join(name)).unwrap();
             folder.write(&format!("foreign-{name}"), foreign);
         }
         let foreign = ", certificateFile: foreign-client.crt, keyFile: foreign-client.key";

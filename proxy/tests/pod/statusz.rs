@@ -44,13 +44,13 @@ impl BlackHole {
 
 #[test]
 fn statusz_reports_why_each_directory_server_is_not_used() {
-    let (authority, stranger) = (Signer::new("ours"), Signer::new("a stranger"));
+    let (authority, foreign_authority) = (Signer::new("ours"), Signer::new("a stranger"));
     let certificate = |signer: &Signer| signer.sign(&server(&[]));
     let folder = Scratch::new("pod");
     folder.write("ca.crt", authority.pem());
     let (good, foreign, mute, busy) = (
         directory(Some(&certificate(&authority))),
-        directory(Some(&certificate(&stranger))),
+        directory(Some(&certificate(&foreign_authority))),
         directory(None),
         directory(None),
     );

@@ -87,10 +87,10 @@ impl Case<'_> {
     /// identity through the proxy, but another user's identity without the proxy.
     fn follows_plain_login_of_another(&self, at: usize) -> bool {
         let Some(Request::Plain(login)) = self.bind_before(at).and_then(|bind| bind.sent.request) else { return false };
-        let is_owner = |outcome: &Outcome| {
+        let is_user = |outcome: &Outcome| {
             outcome.identity.as_ref().is_some_and(|identity| identity.contains(&format!("-user{},", login.user)))
         };
-        is_owner(self.proxied) && !is_owner(self.direct)
+        is_user(self.proxied) && !is_user(self.direct)
     }
 }
 

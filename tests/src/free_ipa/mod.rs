@@ -100,12 +100,12 @@ impl FreeIpa {
     }
 
     /// Gives an account the permission that the command `ipa permission-add` in `text` describes.
-    pub fn permit_as_printed(&self, reader: &str, text: &str) {
+    pub fn permit_as_printed(&self, service_account: &str, text: &str) {
         let (_, rest) = text.split_once("ipa permission-add").expect("the command");
         let (options, _) = rest.split_once(';').expect("its end");
         let values =
             |option: &str| options.split_whitespace().filter_map(|it| it.strip_prefix(option)).collect::<Vec<_>>();
-        let rule = reading(&values("--attrs=").join(" || "), reader);
+        let rule = reading(&values("--attrs=").join(" || "), service_account);
         let rule = rule.replace("read,search,compare", &values("--right=").join(","));
         self.server.modify(values("--subtree=")[0], &[(Change::Add, "aci", &[rule.as_bytes()])]);
     }
@@ -116,8 +116,8 @@ impl FreeIpa {
     }
 
     /// Lets an account read [`LOGIN_ATTRIBUTES`] or [`POLICY_ATTRIBUTES`].
-    pub fn permit(&self, reader: &str, attributes: &str) {
-        self.server.modify(SUFFIX, &[(Change::Add, "aci", &[reading(attributes, reader).as_bytes()])]);
+    pub fn permit(&self, service_account: &str, attributes: &str) {
+        self.server.modify(SUFFIX, &[(Change::Add, "aci", &[reading(attributes, service_account).as_bytes()])]);
     }
 
     /// Does what `ipa user-unlock` does.

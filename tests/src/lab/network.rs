@@ -23,7 +23,7 @@ const PROGRAMS: [&str; 2] = ["/sbin/ip", "/usr/sbin/nft"];
 
 /// The host part of the first member's address.
 const FIRST_HOST: u8 = 10;
-const FIRST_STRANGER: u8 = 100;
+const FIRST_NON_MEMBER: u8 = 100;
 
 /// The packet filter of the bridge. It drops the traffic that is listed in the set, and the traffic that
 /// [`Network::lose`] adds to the chain `lossy`.
@@ -101,8 +101,8 @@ impl Network {
     }
 
     /// Adds this many addresses to the root namespace, from which clients that are no members can connect.
-    pub fn strangers(&self, count: u8) -> Vec<Ipv4Addr> {
-        let addresses: Vec<Ipv4Addr> = (0..count).map(|number| self.host(FIRST_STRANGER + number)).collect();
+    pub fn non_members(&self, count: u8) -> Vec<Ipv4Addr> {
+        let addresses: Vec<Ipv4Addr> = (0..count).map(|number| self.host(FIRST_NON_MEMBER + number)).collect();
         for address in &addresses {
             ip(&["address", "add", &format!("{address}/24"), "dev", &self.interface]);
         }

@@ -45,7 +45,7 @@ pub struct Report {
     pub faults: u64,
     pub locks: u64,
     /// Passwords that soft lockout throttled.
-    pub held_back: u64,
+    pub throttled: u64,
     /// How often the first sentence of `explain` said "can log in", and (the next field) "locked out".
     pub said_open: u64,
     pub said_locked: u64,
@@ -56,12 +56,12 @@ pub struct Report {
     /// Runs of guesses after which the right password has reached the directory.
     pub runs_proven: u64,
     /// Binds from sources that were blocked by the guess limit.
-    pub stopped: u64,
+    pub blocked: u64,
     /// Blocked binds with the correct password. Each was allowed only because the account would have been locked
     /// without the proxy.
-    pub right_stopped: u64,
+    pub right_blocked: u64,
     /// Blocked binds that came after a password change, which their member had failed to read.
-    pub stopped_unread: u64,
+    pub blocked_unread: u64,
     pub acknowledged: u64,
     /// Rounds of anti-entropy that found a difference.
     pub repaired: u64,
@@ -71,7 +71,7 @@ pub struct Report {
     pub restored: u64,
     pub restored_exactly: u64,
     /// How often a node marked the directory as suspect.
-    pub distrusted: u64,
+    pub suspect: u64,
     /// Extra attempts with passwords that a suspect server has rejected.
     pub extra_tries: u64,
     /// Failures and passwords about which all nodes agreed in the end.
@@ -101,21 +101,21 @@ impl Report {
             received: self.received + other.received,
             faults: self.faults + other.faults,
             locks: self.locks + other.locks,
-            held_back: self.held_back + other.held_back,
+            throttled: self.throttled + other.throttled,
             said_open: self.said_open + other.said_open,
             said_locked: self.said_locked + other.said_locked,
             right_refused: self.right_refused + other.right_refused,
             checked: self.checked + other.checked,
             runs_proven: self.runs_proven + other.runs_proven,
-            stopped: self.stopped + other.stopped,
-            right_stopped: self.right_stopped + other.right_stopped,
-            stopped_unread: self.stopped_unread + other.stopped_unread,
+            blocked: self.blocked + other.blocked,
+            right_blocked: self.right_blocked + other.right_blocked,
+            blocked_unread: self.blocked_unread + other.blocked_unread,
             acknowledged: self.acknowledged + other.acknowledged,
             repaired: self.repaired + other.repaired,
             jumped: self.jumped + other.jumped,
             restored: self.restored + other.restored,
             restored_exactly: self.restored_exactly + other.restored_exactly,
-            distrusted: self.distrusted + other.distrusted,
+            suspect: self.suspect + other.suspect,
             extra_tries: self.extra_tries + other.extra_tries,
             agreed: self.agreed + other.agreed,
             others_purged: self.others_purged + other.others_purged,

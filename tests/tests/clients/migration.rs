@@ -58,9 +58,10 @@ impl Site {
     }
 
     fn configuration(&self, number: usize, server: &Slapd) -> Configuration {
-        let reader = format!("bindDN: '{}', passwordFile: {:?}", Slapd::dn("reader"), self.files.join("password"));
+        let service_account =
+            format!("bindDN: '{}', passwordFile: {:?}", Slapd::dn("reader"), self.files.join("password"));
         Configuration::in_front_of(&server.ldaps().secured(Security::Ldaps, &self.files.join("directory-ca.crt")))
-            .section("directory", &reader)
+            .section("directory", &service_account)
             .section("softLockout", "reserve: 1")
             // With `Lease`, a member that a busy machine delays for 100 ms would cost a second failure.
             .member(&self.cluster.member(number).with_coordination("Strict"), "")

@@ -36,10 +36,10 @@ fn an_old_password_does_not_lock_the_service_account() {
 
     let found = |settings: &str| look_up(&scratch, settings, "r.ecipient@example.org").0;
     assert_eq!(found(&settings).as_deref(), Some("recipient"));
-    let mut owner = slapd.endpoint().connect();
-    assert_eq!(owner.bind(&account, SERVICE_PASSWORD), 0);
+    let mut user = slapd.endpoint().connect();
+    assert_eq!(user.bind(&account, SERVICE_PASSWORD), 0);
     let change = request::modify(&account, &[(Change::Replace, "userPassword", &[b"new"])]);
-    assert_eq!(owner.ask(&change).code(), 0);
+    assert_eq!(user.ask(&change).code(), 0);
     let mut log = String::new();
     for _ in 0..4 {
         let (found, more) = look_up(&scratch, &settings, "r.ecipient@example.org");

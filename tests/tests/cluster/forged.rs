@@ -125,15 +125,15 @@ pub(crate) fn lab_with_a_listener() -> (Lab, Waiting) {
 /// The coordinator's connections stay open, so only the lease deadline lets binds for its names proceed.
 #[test]
 fn binds_go_on_without_a_lease_if_the_coordinator_answers_only_pings() {
-    let (lab, owner) = lab_with_a_listener();
+    let (lab, coordinator) = lab_with_a_listener();
     // Enough names that the silent member coordinates some of them.
     for number in 0..60 {
         let dn = slapd().add_user(&format!("unanswered-{number}"), "right");
         assert_eq!(login(lab.pod(number % 2), &dn, "stale").0, 49);
         assert_eq!(login(lab.pod(number % 2), &dn, "right").0, 0);
     }
-    owner.wait_to_hear("a question for a lease", |message| matches!(message, Message::Ask { .. }));
-    owner.end();
+    coordinator.wait_to_hear("a question for a lease", |message| matches!(message, Message::Ask { .. }));
+    coordinator.end();
 }
 
 /// Each impostor dials a member that has cached failures, sends it forged ones, and requests all of its data. Then all

@@ -80,8 +80,8 @@ impl Accounts {
 
 /// After this, only a known-good password reaches the directory.
 fn use_up_budget(slapd: &Slapd, name: &str) {
-    let mut guesser = slapd.endpoint().connect();
-    assert_eq!([(); 4].map(|()| guesser.bind(name, "guess")), [49; 4]);
+    let mut attacker = slapd.endpoint().connect();
+    assert_eq!([(); 4].map(|()| attacker.bind(name, "guess")), [49; 4]);
 }
 
 fn roll_from(release: Release) {

@@ -64,9 +64,9 @@ fn cluster_messages_logs_and_metrics_contain_no_passwords_or_names() {
         assert_eq!(login(pod, &dn, STALE).0, 49);
         assert_eq!(login(pod, &dn, RIGHT).0, 0);
     }
-    let mut owner = lab.pod(0).endpoint().connect();
-    assert_eq!(owner.bind(&dn, RIGHT), 0);
-    assert_eq!(owner.ask(&request::password_modify(None, Some(RIGHT), STALE)).code(), 0);
+    let mut user = lab.pod(0).endpoint().connect();
+    assert_eq!(user.bind(&dn, RIGHT), 0);
+    assert_eq!(user.ask(&request::password_modify(None, Some(RIGHT), STALE)).code(), 0);
     assert_eq!(login(lab.pod(0), &dn, "yet-another").0, 49);
     // Include the admin API's queries to other members, and their replies.
     let _explained = lab.pod(0).ask_api(&format!("/api/v1/explain?name={dn}"));

@@ -41,14 +41,14 @@ fn a_changed_password_is_right_everywhere(lab: &Lab) {
         let before = slapd().binds(&dn);
         assert_eq!(login(far, &dn, "new").0, 49);
         assert_eq!(slapd().binds(&dn), before, "the early attempt is answered from the cache");
-        let mut owner = near.endpoint().connect();
-        assert_eq!(owner.bind(&dn, "old"), 0);
+        let mut user = near.endpoint().connect();
+        assert_eq!(user.bind(&dn, "old"), 0);
         let change = if exchanged {
             request::password_modify(None, Some("old"), "new")
         } else {
             request::modify(&dn, &[(request::Change::Replace, "userPassword", &[b"new"])])
         };
-        assert_eq!(owner.ask(&change).code(), 0);
+        assert_eq!(user.ask(&change).code(), 0);
         near.wait_until_heard();
         for pod in lab.pods() {
             assert_eq!(login(pod, &dn, "new").0, 0, "{}", pod.name());

@@ -9,7 +9,7 @@ use bindproxy::server::state_file::format;
 use bindproxy_core::store::Fact;
 use bindproxy_core::time::Tick;
 use bindproxy_tests::cluster::Cluster;
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::process::Process;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::scratch::{Scratch, memory_copies};
@@ -104,7 +104,7 @@ impl Learned {
         let front = proxy.endpoint();
         let [polled, attacked] =
             ["polled", "attacked"].map(|it| site.add_known_account(&format!("{prefix}-{it}"), &front));
-        assert_eq!(login_from(OWNER, &front, &polled, "stale"), 49);
+        assert_eq!(login_from(USER, &front, &polled, "stale"), 49);
         guess(&front, &attacked, 0..GUESSES);
         guess(&site.slapd.endpoint(), &attacked, 0..2);
         assert_eq!([&polled, &attacked].map(|dn| site.slapd.failures(dn)), [1, 4]);
@@ -114,11 +114,11 @@ impl Learned {
     #[track_caller]
     fn assert_is_known_at(&self, proxy: &Proxy, site: &Site) {
         let front = proxy.endpoint();
-        assert_eq!(login_from(OWNER, &front, &self.polled, "stale"), 49);
+        assert_eq!(login_from(USER, &front, &self.polled, "stale"), 49);
         assert_eq!(site.slapd.failures(&self.polled), 1, "the old password was sent again");
-        assert_stopped(&site.slapd, GUESSER, &front, &self.attacked);
+        assert_blocked(&site.slapd, ATTACKER, &front, &self.attacked);
         // At four of five failures, only a known-good password is forwarded.
-        assert_eq!(login_from(OWNER, &front, &self.attacked, RIGHT), 0);
+        assert_eq!(login_from(USER, &front, &self.attacked, RIGHT), 0);
     }
 }
 
@@ -185,7 +185,7 @@ fn a_member_saves_facts_that_it_learned_only_by_gossip() {
     let hosts = Hosts::new(&site, 0);
     let [first, mut second] = hosts.start_in_turn(0);
     let dn = site.add_known_account("heard-of", &first.endpoint());
-    assert_eq!(login_from(OWNER, &first.endpoint(), &dn, "stale"), 49);
+    assert_eq!(login_from(USER, &first.endpoint(), &dn, "stale"), 49);
     wait::until_true("the failure to be saved", 8 * wait::PATIENCE, || {
         hosts.saved(1).iter().any(|it| matches!(it, Fact::Failure(_)))
     });
@@ -194,7 +194,7 @@ fn a_member_saves_facts_that_it_learned_only_by_gossip() {
     stop(first);
 
     let second = start(&hosts.member(1, &[1]));
-    assert_eq!(login_from(OWNER, &second.endpoint(), &dn, "stale"), 49);
+    assert_eq!(login_from(USER, &second.endpoint(), &dn, "stale"), 49);
     assert_eq!(site.slapd.failures(&dn), 1);
 }
 
@@ -207,7 +207,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
         let second = was_member.then(|| start(&hosts.member(1, &[0])));
         let [flushed, other] = ["flushed", "other"].map(|user| site.add_account(&format!("{user}-{was_member}")));
         for dn in [&flushed, &other] {
-            assert_eq!(login_from(OWNER, &first.endpoint(), dn, "stale"), 49);
+            assert_eq!(login_from(USER, &first.endpoint(), dn, "stale"), 49);
         }
         stop(first);
         // If the first host ran a single proxy, the second member is new and knows nothing about the account.
@@ -218,7 +218,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
 
         let first = start(&hosts.member(0, &[1]));
         for dn in [&flushed, &other] {
-            assert_eq!(login_from(OWNER, &first.endpoint(), dn, "stale"), 49);
+            assert_eq!(login_from(USER, &first.endpoint(), dn, "stale"), 49);
         }
         assert_eq!([&flushed, &other].map(|dn| site.slapd.failures(dn)), [2, 1], "was a member: {was_member}");
     }
@@ -234,7 +234,7 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
     assert_eq!(file["reason"], "NotAStateFile");
     assert_eq!(std::fs::read(file["keptAs"].as_str().unwrap()).unwrap(), b"notes");
     let dn = site.add_account("kept");
-    assert_eq!(login_from(OWNER, &member.endpoint(), &dn, "stale"), 49);
+    assert_eq!(login_from(USER, &member.endpoint(), &dn, "stale"), 49);
     member.terminate();
     assert_eq!(member.wait(SOON).code(), Some(0));
 
@@ -248,7 +248,7 @@ fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
     assert_eq!(joining.wait(SOON).code(), Some(0), "{}", joining.log());
 
     let member = start(&hosts.member(0, &[0]));
-    assert_eq!(login_from(OWNER, &member.endpoint(), &dn, "stale"), 49);
+    assert_eq!(login_from(USER, &member.endpoint(), &dn, "stale"), 49);
     assert_eq!(site.slapd.failures(&dn), 1);
 }
 
@@ -261,7 +261,7 @@ fn state_files_are_compatible_in_both_directions_between_a_member_and_each_relea
         let earlier = hosts.single().program(&release.binary());
         let single = earlier.start();
         let dn = site.add_known_account(release.commit(), &single.endpoint());
-        assert_eq!(login_from(OWNER, &single.endpoint(), &dn, "stale"), 49);
+        assert_eq!(login_from(USER, &single.endpoint(), &dn, "stale"), 49);
         stop(single);
         let written = hosts.saved(0);
         assert!(written.len() >= 2, "{written:?}");
@@ -269,7 +269,7 @@ fn state_files_are_compatible_in_both_directions_between_a_member_and_each_relea
         let [first, second] = hosts.start_in_turn(0);
         assert!(unread(&first).is_empty());
         // A rollback keeps the failures that a device repeats.
-        assert_eq!([&second, &first, &first].map(|it| login_from(OWNER, &it.endpoint(), &dn, "stale")), [49; 3]);
+        assert_eq!([&second, &first, &first].map(|it| login_from(USER, &it.endpoint(), &dn, "stale")), [49; 3]);
         assert_eq!(site.slapd.failures(&dn), 1, "{}", release.commit());
         [first, second].into_iter().for_each(stop);
         let kept = hosts.saved(1);
@@ -277,7 +277,7 @@ fn state_files_are_compatible_in_both_directions_between_a_member_and_each_relea
         assert!(lost.is_empty(), "{}: {lost:#?}", release.commit());
 
         let single = earlier.start();
-        assert_eq!(login_from(OWNER, &single.endpoint(), &dn, "stale"), 49);
+        assert_eq!(login_from(USER, &single.endpoint(), &dn, "stale"), 49);
         assert_eq!(site.slapd.failures(&dn), 1, "back at {}", release.commit());
     }
 }

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use bindproxy_core::decision::ask_owner::LEASE_DEADLINE;
+use bindproxy_core::decision::ask_coordinator::LEASE_DEADLINE;
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::device::{login, storm};
 use bindproxy_tests::lab::plan::Plan;
@@ -34,9 +34,9 @@ fn a_stale_password_sent_to_all_pods_at_once_reaches_the_directory_once() {
 
     // A success clears slapd's failure count, so from here on the test counts binds in its log.
     thread::scope(|scope| {
-        let owner = scope.spawn(|| lab.pods().iter().map(|pod| login(pod, &dn, "right").0).collect::<Vec<_>>());
+        let user = scope.spawn(|| lab.pods().iter().map(|pod| login(pod, &dn, "right").0).collect::<Vec<_>>());
         let _answers = storm(&lab.some(&[0, 1, 2, 3, 4]), &dn, "stale").expect(49);
-        assert_eq!(owner.join().expect("the owner's thread"), [0; 5], "the owner logs in meanwhile, everywhere");
+        assert_eq!(user.join().expect("the owner's thread"), [0; 5], "the owner logs in meanwhile, everywhere");
     });
     assert_eq!(slapd.binds(&dn), 6, "one failure and five logins");
     let prevented = lab.sum("bindproxy_lockout_attempts_prevented_total", &[]);

@@ -9,13 +9,13 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::every_directory::first_sentence::tells_obstacle;
 use crate::every_directory::settled::start;
 
-pub(crate) fn let_read(reader: &str) {
-    add_rule(DirectoryServer389::shared(), reader);
+pub(crate) fn let_read(service_account: &str) {
+    add_rule(DirectoryServer389::shared(), service_account);
 }
 
 /// Adds the recommended access rule to the entry above the accounts.
-pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
-    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(reader));
+pub(crate) fn add_rule(directory: &DirectoryServer389, service_account: &str) {
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(service_account));
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
 }
 
@@ -23,14 +23,14 @@ pub(crate) fn add_rule(directory: &DirectoryServer389, reader: &str) {
 #[test]
 fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     let directory = &DirectoryServer389::start_without_tls();
-    let reader = directory.add_user("poor-reader", "reader-password");
+    let service_account = directory.add_user("poor-reader", "reader-password");
     let dn = directory.add_user("hidden", "right");
-    let reading = Reading::start(directory, &reader, "reader-password");
-    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
+    let reading = Reading::start(directory, &service_account, "reader-password");
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&service_account));
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["error"].as_str().expect("an error").contains(&rule), "{said}");
     assert!(status == Some(1) && output.contains(&rule), "{output}");
-    add_rule(directory, &reader);
+    add_rule(directory, &service_account);
     let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
     assert!(said["account"].is_object(), "{said}");
     assert_eq!(status, Some(0), "{output}");

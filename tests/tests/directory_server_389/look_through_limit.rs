@@ -29,8 +29,8 @@ fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_
     let set =
         |dn: &str, attribute, value: &str| directory.modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
     set("cn=config,cn=ldbm database,cn=plugins,cn=config", "nsslapd-lookthroughlimit", &LIMIT.to_string());
-    let reader = directory.add_user("reader", "right");
-    add_rule(directory, &reader);
+    let service_account = directory.add_user("reader", "right");
+    add_rule(directory, &service_account);
     let veteran = directory.add_user("veteran", "right");
     for number in 0..LIMIT {
         directory.add_user(&format!("colleague-{number}"), "right");
@@ -48,7 +48,8 @@ fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_
     let page = ports::free_address();
     let audit = format!("output: {{file: {}}}", audit_file.display());
     let status_page = format!("address: \"{page}\", login: {{viewers: \"(uid=hanna)\"}}");
-    let mut reading = Reading::with(directory, &reader, "right", &[("audit", &audit), ("statusPage", &status_page)]);
+    let mut reading =
+        Reading::with(directory, &service_account, "right", &[("audit", &audit), ("statusPage", &status_page)]);
     let proxy = &mut reading.proxy;
 
     let (status, checked) = check(proxy);
@@ -74,7 +75,7 @@ fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_
     assert!(check(proxy).1.contains(REMEDY));
 
     let (attribute, value) = GUIDE.lines().find(|line| *line == REMEDY).unwrap().split_once(": ").unwrap();
-    set(&reader, attribute, value);
+    set(&service_account, attribute, value);
     let (status, checked) = check(proxy);
     assert!(status == Some(0) && !checked.contains("searches at"), "{checked}");
     assert_eq!(sign_in(proxy, page, "hanna"), "303");

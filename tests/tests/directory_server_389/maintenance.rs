@@ -28,9 +28,9 @@ fn run_task(server: &DirectoryServer389, kind: &str, fields: &[(&str, &str)], mu
 #[test]
 fn accounts_are_protected_again_after_an_import_and_a_reindex() {
     let server = DirectoryServer389::start_without_tls();
-    let reader = server.add_user("reader", "reader-password");
+    let service_account = server.add_user("reader", "reader-password");
     let [alice, guessed] = ["alice", "guessed"].map(|user| server.add_user(user, "right"));
-    add_rule(&server, &reader);
+    add_rule(&server, &service_account);
     let files = Scratch::new("import");
     std::fs::set_permissions(files.path(), PermissionsExt::from_mode(0o777)).unwrap();
     let file = files.join("all.ldif");
@@ -42,8 +42,12 @@ fn accounts_are_protected_again_after_an_import_and_a_reindex() {
     files.write("all.ldif", exported + &(0..10_000).map(device).collect::<String>());
 
     let policy = "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0";
-    let reading =
-        Reading::with(&server, &reader, "reader-password", &[("softLockout", "reserve: 1"), ("lockoutPolicy", policy)]);
+    let reading = Reading::with(
+        &server,
+        &service_account,
+        "reader-password",
+        &[("softLockout", "reserve: 1"), ("lockoutPolicy", policy)],
+    );
     let is_read = || reading.explain(&guessed)["account"].is_object();
     wait::until_true("the first read", PATIENCE, is_read);
     for (kind, field) in [("import", ("nsFilename", path)), ("index", ("nsIndexAttribute", "cn"))] {

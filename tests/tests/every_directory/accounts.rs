@@ -11,9 +11,9 @@ use crate::QUIRKS;
 #[test]
 fn explain_agrees_with_the_directory() {
     let (directory, _) = setting();
-    let reader = directory.add_user("reader", "reader-password");
-    (QUIRKS.let_read)(&reader);
-    let reading = Reading::start(directory, &reader, "reader-password");
+    let service_account = directory.add_user("reader", "reader-password");
+    (QUIRKS.let_read)(&service_account);
+    let reading = Reading::start(directory, &service_account, "reader-password");
     let dn = directory.add_user("observed", "right");
     wait_for_survey(&reading.proxy);
     let agrees = |locked: bool| {
@@ -54,23 +54,25 @@ fn explain_agrees_with_the_directory() {
 #[test]
 fn a_wrong_password_of_the_service_account_is_tried_once() {
     let (directory, _) = setting();
-    let reader = directory.add_user("forgetful-reader", "right");
-    (QUIRKS.let_read)(&reader);
-    let reading = Reading::start(directory, &reader, "wrong");
+    let service_account = directory.add_user("forgetful-reader", "right");
+    (QUIRKS.let_read)(&service_account);
+    let reading = Reading::start(directory, &service_account, "wrong");
     for _ in 0..5 {
-        let said = reading.explain(&reader);
+        let said = reading.explain(&service_account);
         assert!(said["error"].as_str().expect("an error").contains("rejects directory.bindDN"), "{said}");
     }
     assert_eq!(reading.access()["reason"], "CredentialsRefused");
     // After a reload, the password is still known-bad.
     reading.proxy.reload();
     wait::until_true("the reload", PATIENCE, || reading.proxy.log().contains("configuration reloaded"));
-    assert!(reading.explain(&reader)["error"].is_string());
-    directory.assert_failures(&reader, 1);
+    assert!(reading.explain(&service_account)["error"].is_string());
+    directory.assert_failures(&service_account, 1);
     reading.files.write("directory.password", "right");
-    wait::until_true("the new password to be used", PATIENCE, || reading.explain(&reader)["account"].is_object());
+    wait::until_true("the new password to be used", PATIENCE, || {
+        reading.explain(&service_account)["account"].is_object()
+    });
     wait::until_true("the status to follow", PATIENCE, || reading.has_access());
-    assert!(!directory.locked(&reader));
+    assert!(!directory.locked(&service_account));
 }
 
 #[test]

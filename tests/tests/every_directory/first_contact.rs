@@ -17,7 +17,7 @@ pub(crate) struct Contact {
 }
 
 impl Contact {
-    pub(crate) fn new(ldaps: &Endpoint, reader: &str, password: &str) -> Self {
+    pub(crate) fn new(ldaps: &Endpoint, service_account: &str, password: &str) -> Self {
         let files = Scratch::new("contact");
         files.write("ca", std::fs::read(ldaps.ca_file.as_ref().expect("an authority")).expect("its file"));
         files.write("password", password);
@@ -27,7 +27,7 @@ impl Contact {
             "listeners: [{{name: a, address: '127.0.0.1:0'}}]\n\
              upstreams: [{{name: dc, host: '{host}', port: {port}, tls: {{mode: LDAPS, caFile: ca, serverName: {name}}}}}]\n\
              upstreamPolicy: {{{PATIENT}}}\n\
-             directory:\n  bindDN: '{reader}'\n  passwordFile: password\n"
+             directory:\n  bindDN: '{service_account}'\n  passwordFile: password\n"
         );
         Self { files, text }
     }
@@ -47,7 +47,7 @@ impl Contact {
 }
 
 /// Adds an account that may read the others, and returns its DN.
-fn reader(name: &str, password: &str) -> (String, Contact) {
+fn service_account(name: &str, password: &str) -> (String, Contact) {
     let (directory, _) = setting();
     let dn = directory.add_user(name, password);
     // The service account's own entry proves nothing, and 389 DS shows that it tracks password changes only after a
@@ -64,7 +64,7 @@ fn reader(name: &str, password: &str) -> (String, Contact) {
 fn no_encoding_of_the_ca_file_or_password_file_causes_a_failed_bind() {
     const PASSWORD: &str = "Grüße-4711";
     let (directory, _) = setting();
-    let (dn, contact) = reader("saved-reader", PASSWORD);
+    let (dn, contact) = service_account("saved-reader", PASSWORD);
     let authority = std::fs::read_to_string(contact.files.join("ca")).expect("the authority");
     let passwords = saved::texts(PASSWORD);
     for ((form, ca), (encoding, password)) in saved::certificates(&[&authority]).iter().zip(passwords.iter().cycle()) {
@@ -86,7 +86,7 @@ fn no_encoding_of_the_ca_file_or_password_file_causes_a_failed_bind() {
 #[test]
 fn a_rejection_of_the_service_account_is_explained_in_plain_words() {
     let (directory, _) = setting();
-    let (dn, contact) = reader("locked-reader", "right");
+    let (dn, contact) = service_account("locked-reader", "right");
     directory.lock(&dn);
     contact.is_refused(": the account is locked; unlock it");
     let (passes, output) = Contact::new(&directory.ldaps(), QUIRKS.nobody, "right").check("");
@@ -95,7 +95,7 @@ fn a_rejection_of_the_service_account_is_explained_in_plain_words() {
 
 #[test]
 fn bases_and_groups_that_do_not_exist_are_reported() {
-    let (dn, contact) = reader("seeking-reader", "right");
+    let (dn, contact) = service_account("seeking-reader", "right");
     let suffix = &dn[dn.to_lowercase().find("dc=").expect("a domain")..];
     let (passes, output) = contact.check(&format!("  baseDNs: [{suffix}]\n"));
     assert!(!passes && output.contains("do not exist in this directory; put each full DN in quotes"), "{output}");

@@ -3,7 +3,7 @@
 
 use std::thread::sleep;
 
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, assert_stopped, guess, login_from, try_twice};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, USER, assert_blocked, guess, login_from, try_twice};
 use bindproxy_tests::reading::Reading;
 use bindproxy_tests::test_directory::TestDirectory;
 
@@ -21,9 +21,9 @@ fn after_guesses(user: &str) -> (&'static dyn TestDirectory, Reading, &'static s
     reading.safety();
     let dn = account(user);
     let front = reading.proxy.endpoint();
-    assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &front, dn, RIGHT), 0);
     guess(&front, dn, 0..GUESSES);
-    assert_stopped(directory, GUESSER, &front, dn);
+    assert_blocked(directory, ATTACKER, &front, dn);
     directory.assert_failures(dn, 1);
     assert_eq!(directory.binds(dn), 2, "the owner's login and one guess");
     (directory, reading, dn)
@@ -33,15 +33,15 @@ fn after_guesses(user: &str) -> (&'static dyn TestDirectory, Reading, &'static s
 fn after_150_guesses_the_correct_password_works_only_from_other_sources_until_a_flush() {
     let (directory, reading, dn) = after_guesses("stopped");
     let front = reading.proxy.endpoint();
-    assert_eq!(login_from(OWNER, &front, dn, "typing-error"), 49);
+    assert_eq!(login_from(USER, &front, dn, "typing-error"), 49);
     directory.assert_failures(dn, 2);
-    assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "the owner, after a typing error");
-    assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "the owner");
-    assert_eq!(login_from(GUESSER, &front, account("stopped-colleague"), RIGHT), 0, "her colleague");
-    assert_stopped(directory, GUESSER, &front, dn);
+    assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "the owner, after a typing error");
+    assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "the owner");
+    assert_eq!(login_from(ATTACKER, &front, account("stopped-colleague"), RIGHT), 0, "her colleague");
+    assert_blocked(directory, ATTACKER, &front, dn);
 
     run(&reading.proxy, &["flush", dn]);
-    assert_eq!(login_from(GUESSER, &front, dn, RIGHT), 0, "the owner at the guesser's address, after a flush");
+    assert_eq!(login_from(ATTACKER, &front, dn, RIGHT), 0, "the owner at the guesser's address, after a flush");
 }
 
 #[test]
@@ -49,5 +49,5 @@ fn a_password_change_at_the_directory_ends_the_block() {
     let (directory, reading, dn) = after_guesses("stopped-changed");
     reset(directory, dn, "new");
     sleep(SETTLED);
-    assert_eq!(try_twice(GUESSER, &reading.proxy.endpoint(), dn, "new"), 0);
+    assert_eq!(try_twice(ATTACKER, &reading.proxy.endpoint(), dn, "new"), 0);
 }

@@ -11,14 +11,14 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::test_directory::TestDirectory;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use super::settled::{READER_PASSWORD, SETTLED, Settled, reset};
+use super::settled::{SERVICE_ACCOUNT_PASSWORD, SETTLED, Settled, reset};
 
 /// The manual guarantees a login within this time after an unlock or a reset.
 const LOGIN_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn init_followed_by_run_protects_accounts() {
-    let Settled { directory, reader, .. } = Settled::shared();
+    let Settled { directory, service_account, .. } = Settled::shared();
     let directory = *directory;
     let users = ["init-phone", "init-locked", "init-reset"].map(|user| directory.add_user(user, "first"));
     for dn in &users {
@@ -26,8 +26,13 @@ fn init_followed_by_run_protects_accounts() {
     }
     let init = Init::default();
     let url = directory.ldaps().url();
-    let report = init.succeed(&[vec![url.clone(), init.pin(&url)], init.account(reader, READER_PASSWORD)].concat());
-    assert!(!report.contains("not recognized") && report.contains(&format!("readable by {reader}")), "{report}");
+    let report = init.succeed(
+        &[vec![url.clone(), init.pin(&url)], init.account(service_account, SERVICE_ACCOUNT_PASSWORD)].concat(),
+    );
+    assert!(
+        !report.contains("not recognized") && report.contains(&format!("readable by {service_account}")),
+        "{report}"
+    );
     // Other tests can delay Samba, which serves one client at a time.
     init.folder.write("bindproxy.yaml", format!("{}\nupstreamPolicy: {{{PATIENT}}}\n", init.read("bindproxy.yaml")));
     let proxy = init.start(&report);

@@ -19,7 +19,7 @@ pub(crate) mod not_poisoned;
 pub(crate) mod obstacles;
 pub(crate) mod pasted_names;
 pub(crate) mod people;
-mod reader_flush;
+mod service_account_flush;
 pub(crate) mod settled;
 pub(crate) mod sharing;
 pub(crate) mod soft_lockout;

@@ -15,10 +15,10 @@ use crate::QUIRKS;
 #[test]
 fn one_sentence_says_why_a_user_cannot_log_in() {
     let (directory, _) = setting();
-    let reader = directory.add_user("people-reader", "reader-password");
-    (QUIRKS.let_read)(&reader);
+    let service_account = directory.add_user("people-reader", "reader-password");
+    (QUIRKS.let_read)(&service_account);
     let sources = ("sources", "[{cidr: 127.0.0.0/8, name: Mail server, hint: 'grep {login} mail.log'}]");
-    let reading = Reading::with(directory, &reader, "reader-password", &[sources, LONG_FIRST_TTL]);
+    let reading = Reading::with(directory, &service_account, "reader-password", &[sources, LONG_FIRST_TTL]);
     let run = |arguments: &[&str]| {
         let (status, text) =
             process::outcome(Command::new(binary()).args(arguments).args(["--admin", &reading.proxy.admin_url()]));

@@ -13,7 +13,7 @@ use crate::QUIRKS;
 
 /// Longer than the default of `checkSeconds`, and longer than a password change counts as recent.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_200);
-pub(crate) const READER_PASSWORD: &str = "reader-password";
+pub(crate) const SERVICE_ACCOUNT_PASSWORD: &str = "reader-password";
 /// For tests that rely on a cached failure of a new account. A failure just after a password was set is cached only for
 /// `firstTTLSeconds`, and a busy directory can outlast the default.
 pub(crate) const LONG_FIRST_TTL: (&str, &str) = ("cache", "firstTTLSeconds: 600");
@@ -42,7 +42,7 @@ const USERS: [&str; 17] = [
 pub(crate) struct Settled {
     pub(crate) directory: &'static dyn TestDirectory,
     /// The DN of an account that may read the others.
-    pub(crate) reader: String,
+    pub(crate) service_account: String,
     users: BTreeMap<&'static str, String>,
 }
 
@@ -51,8 +51,8 @@ impl Settled {
         static SHARED: OnceLock<Settled> = OnceLock::new();
         let directory = crate::directory();
         SHARED.get_or_init(|| {
-            let reader = directory.add_user("settled-reader", READER_PASSWORD);
-            (QUIRKS.let_read)(&reader);
+            let service_account = directory.add_user("settled-reader", SERVICE_ACCOUNT_PASSWORD);
+            (QUIRKS.let_read)(&service_account);
             // OpenLDAP shows that password changes are readable only after there has been one. Do not use the service
             // account for that, because an account that must change a reset password may read nothing.
             reset(directory, &directory.add_user("changed-once", "former"), "present");
@@ -60,7 +60,7 @@ impl Settled {
             // OpenLDAP shows the same for a password that was never changed as for one that is kept elsewhere.
             reset(directory, &users["stale-for-good"], "right-anew");
             std::thread::sleep(SETTLED);
-            Self { directory, reader, users }
+            Self { directory, service_account, users }
         })
     }
 }
@@ -72,9 +72,9 @@ pub(crate) fn account(user: &str) -> &'static str {
 
 /// The directory, and a proxy with these further `sections` that reads its accounts.
 pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, Reading) {
-    let Settled { directory, reader, users: _ } = Settled::shared();
+    let Settled { directory, service_account, users: _ } = Settled::shared();
     let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
-    let reading = Reading::with(*directory, reader, READER_PASSWORD, &sections);
+    let reading = Reading::with(*directory, service_account, SERVICE_ACCOUNT_PASSWORD, &sections);
     wait_for_survey(&reading.proxy);
     (*directory, reading)
 }

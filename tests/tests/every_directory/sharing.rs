@@ -32,14 +32,14 @@ fn the_administrator_and_anonymous_clients_get_the_same_results_as_without_the_p
     let proxy = eager_proxy(&directory.endpoint(), 1);
     let (administrator, password) = QUIRKS.administrator;
     let mut administrators = crowd::sharing(&proxy, administrator, password, 3);
-    let mut strangers = [(); 3].map(|()| proxy.endpoint().connect());
+    let mut anonymous_clients = [(); 3].map(|()| proxy.endpoint().connect());
     let answers = |client: &mut bindproxy_tests::ldap::Connection| -> Vec<Vec<u8>> {
         client.call(&crowd::read(&dn, "cn")).iter().map(|frame| frame.after_message_id().to_vec()).collect()
     };
-    for (administrator, stranger) in administrators.iter_mut().zip(&mut strangers) {
+    for (administrator, anonymous_client) in administrators.iter_mut().zip(&mut anonymous_clients) {
         assert_eq!(crowd::search(administrator, &dn), 0);
         assert_eq!(answers(administrator), answers(&mut directory.admin()));
-        assert_eq!(answers(stranger), answers(&mut directory.endpoint().connect()));
+        assert_eq!(answers(anonymous_client), answers(&mut directory.endpoint().connect()));
     }
 }
 

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::forwarder::Forwarder;
-use bindproxy_tests::guessing::{GUESSER, login_from};
+use bindproxy_tests::guessing::{ATTACKER, login_from};
 use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::lab::pod::Pod;
@@ -16,11 +16,11 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
-use super::settled::{READER_PASSWORD, SETTLED, Settled, account, reset, start};
+use super::settled::{SERVICE_ACCOUNT_PASSWORD, SETTLED, Settled, account, reset, start};
 
 const POLICY: (&str, &str) = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
 
-const GUESSERS: usize = 12;
+const ATTACKERS: usize = 12;
 const GUESSES: usize = 60;
 
 #[test]
@@ -33,11 +33,11 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
             assert_eq!(login(&front, dn, "right"), 0);
         }
         thread::scope(|scope| {
-            for guesser in 0..GUESSERS {
+            for attacker in 0..ATTACKERS {
                 let front = &front;
                 scope.spawn(move || {
-                    for guess in (guesser..GUESSES).step_by(GUESSERS) {
-                        assert_eq!(login_from(GUESSER, front, dn, &format!("guess-{guess}")), 49);
+                    for guess in (attacker..GUESSES).step_by(ATTACKERS) {
+                        assert_eq!(login_from(ATTACKER, front, dn, &format!("guess-{guess}")), 49);
                     }
                 });
             }
@@ -49,9 +49,9 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
         assert_eq!(known, 0, "the owner is let in while others guess");
         assert_eq!(login(&directory.endpoint(), dn, "right"), 0);
     }
-    let [held_back, stopped] = ["lockout_refused", "source_stopped"]
+    let [throttled, blocked] = ["lockout_refused", "source_stopped"]
         .map(|decision| reading.proxy.metric("bindproxy_binds_total", &[("decision", decision)]));
-    assert!(held_back >= 40.0 && held_back + stopped >= (GUESSES * 2 - 10) as f64, "{held_back} and {stopped}");
+    assert!(throttled >= 40.0 && throttled + blocked >= (GUESSES * 2 - 10) as f64, "{throttled} and {blocked}");
     assert!(reading.proxy.log().contains("throttling unknown and stale passwords"));
 }
 
@@ -107,7 +107,7 @@ mod slow {
         // Otherwise guesses may use up the attempts before the proxy knows the right password.
         assert_eq!(login(&front, dn, "right"), 0);
         let guesses = thread::scope(|scope| {
-            let guesser = scope.spawn(|| {
+            let attacker = scope.spawn(|| {
                 let mut guesses = 0;
                 while !ends.load(Ordering::Relaxed) {
                     assert_eq!(login(&front, dn, &format!("guess-{guesses}")), 49);
@@ -124,7 +124,7 @@ mod slow {
                 .collect();
             ends.store(true, Ordering::Relaxed);
             assert_eq!(logins, [0; 20]);
-            guesser.join().expect("the guesser's thread")
+            attacker.join().expect("the guesser's thread")
         });
         println!("{guesses} guesses beside 20 logins");
         assert!(!directory.locked(dn));
@@ -148,13 +148,13 @@ mod slow {
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn five_members_share_one_failure_budget() {
-        let Settled { directory, reader, .. } = Settled::shared();
+        let Settled { directory, service_account, .. } = Settled::shared();
         // The pods have network namespaces of their own, and cannot reach a directory that listens on 127.0.0.1.
         let forwarder = Forwarder::start_at(([0, 0, 0, 0], 0).into(), directory.endpoint().socket_address());
         let files = Scratch::new("members");
-        let password = files.write("directory.password", READER_PASSWORD);
-        let reader = format!("bindDN: '{reader}', passwordFile: {}", password.display());
-        let plan = Plan::new(5, forwarder.address()).section("directory", &reader).section(POLICY.0, POLICY.1);
+        let password = files.write("directory.password", SERVICE_ACCOUNT_PASSWORD);
+        let service_account = format!("bindDN: '{service_account}', passwordFile: {}", password.display());
+        let plan = Plan::new(5, forwarder.address()).section("directory", &service_account).section(POLICY.0, POLICY.1);
         // For an exact count, members must wait for the coordinator. `Lease` proceeds without it after 100 ms, and on a
         // busy machine a member that has just started is occasionally that late.
         let plan = plan.coordination("Strict");
@@ -190,14 +190,14 @@ mod slow {
 
         thread::scope(|scope| {
             let others = lab.some(&[1, 2, 3, 4]);
-            let guessers = [killed, killed_too].map(|dn| {
+            let attackers = [killed, killed_too].map(|dn| {
                 scope.spawn({
                     let others = others.clone();
                     move || guess(&others, dn, 12)
                 })
             });
             lab.pod(0).process().signal(rustix::process::Signal::KILL);
-            guessers.into_iter().for_each(|guesser| guesser.join().expect("a guesser's thread"));
+            attackers.into_iter().for_each(|attacker| attacker.join().expect("a guesser's thread"));
         });
         counted(killed, 2, "a member is killed meanwhile");
         counted(killed_too, 2, "a member is killed meanwhile");

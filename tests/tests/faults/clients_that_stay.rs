@@ -131,11 +131,11 @@ fn a_second_server_with_free_connections_is_used() {
     for client in &mut clients {
         assert_eq!(client.who_am_i(), format!("dn:{ALICE}"));
     }
-    let mut strangers: Vec<Connection> = (0..4).map(|_| proxy.endpoint().connect()).collect();
+    let mut anonymous_clients: Vec<Connection> = (0..4).map(|_| proxy.endpoint().connect()).collect();
     drop(clients.split_off(8));
     proxy.wait_for_gauge("bindproxy_upstream_connections", &BUSY, 8.0);
-    for stranger in &mut strangers {
-        assert_eq!(stranger.who_am_i(), "");
+    for anonymous_client in &mut anonymous_clients {
+        assert_eq!(anonymous_client.who_am_i(), "");
     }
     assert!(second.binds(ALICE) >= 6, "{}", second.binds(ALICE));
 }

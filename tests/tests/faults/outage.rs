@@ -22,12 +22,12 @@ fn cached_failures_are_answered_while_every_directory_is_down() {
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let mut clients = [(); 3].map(|()| proxy.endpoint().connect());
     clients.iter_mut().for_each(|client| assert_eq!(client.bind(ALICE, "stale"), 49));
-    let [mut device, mut guesser, mut searcher] = clients;
+    let [mut device, mut attacker, mut searcher] = clients;
     fail(&directory);
     assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
     wait::until_true("the proxy's port to close", PATIENCE, || proxy.endpoint().try_connect().is_err());
     (0..20).for_each(|_| assert_eq!(device.bind(ALICE, "stale"), 49));
-    assert_eq!(guesser.try_bind(ALICE, "another"), None);
+    assert_eq!(attacker.try_bind(ALICE, "another"), None);
     assert_unanswered(&mut searcher, &request::search("", Scope::Base, &request::present("objectClass"), &[], 0));
     assert_eq!(proxy.get("/readyz").map(|(status, _)| status), Some(200), "readiness is the proxy's own");
 

@@ -20,11 +20,11 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, PATIENT, PEOPLE, directory, end
 const REST: Duration = Duration::from_millis(2_200);
 const CHECKED: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 
-struct RefusesStrangers {
+struct RefusesAnonymous {
     closes: bool,
 }
 
-impl Script for RefusesStrangers {
+impl Script for RefusesAnonymous {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
         // Each connection has a thread.
         thread_local!(static HAS_REFUSED: Cell<bool> = const { Cell::new(false) });
@@ -41,7 +41,7 @@ impl Script for RefusesStrangers {
 
 fn site(closes: bool, policy: &str) -> (RunningDirectory, Front, Proxy) {
     let directory = directory();
-    let front = Front::before(endpoint(&directory), Arc::new(RefusesStrangers { closes }));
+    let front = Front::before(endpoint(&directory), Arc::new(RefusesAnonymous { closes }));
     let proxy = Configuration::in_front_of(&front.endpoint())
         .section("upstreamPolicy", policy)
         .section("cache", "requestPasswordPolicy: Always")

@@ -119,9 +119,9 @@ fn a_ticket_does_not_get_around_the_rules_for_client_certificates() {
     assert_eq!(known.visit(&elsewhere), None);
 
     for lenient in [optional, site.proxy("a").start()] {
-        let stranger = site.client(&TLS13, None);
-        assert_eq!(stranger.tour([&lenient, &lenient]), [Full, Resumed]);
-        assert_eq!(stranger.visit(&first), None);
+        let without_certificate = site.client(&TLS13, None);
+        assert_eq!(without_certificate.tour([&lenient, &lenient]), [Full, Resumed]);
+        assert_eq!(without_certificate.visit(&first), None);
     }
 }
 

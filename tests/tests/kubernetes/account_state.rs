@@ -10,24 +10,24 @@ use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
 
-const READER_PASSWORD: &str = "reads accounts";
+const SERVICE_ACCOUNT_PASSWORD: &str = "reads accounts";
 /// slapd locks an account at the third failure.
 const PODS: usize = 2;
-const GUESSERS: usize = 6;
+const ATTACKERS: usize = 6;
 const GUESSES: usize = 30;
 /// The user has the same address as the attackers. With the default guess limit, these guesses would block that
 /// address.
 const EXTRA_GUESSES: usize = 100;
 
 /// Runs the commands that `init --kubernetes` prints, and sends an old password to the result.
-fn protect_with_init(namespace: &Namespace, directory: &Upstream, reader: &str) {
+fn protect_with_init(namespace: &Namespace, directory: &Upstream, service_account: &str) {
     let init = Init::default();
     let server = [
         format!("ldaps://{}", directory.secure_address()),
         format!("--ca-file={}", directory.slapd.authority().ca_file.display()),
         "--kubernetes=first".to_owned(),
     ];
-    let report = init.succeed(&[server.to_vec(), init.account(reader, READER_PASSWORD)].concat());
+    let report = init.succeed(&[server.to_vec(), init.account(service_account, SERVICE_ACCOUNT_PASSWORD)].concat());
     for command in report.lines().filter(|line| line.starts_with("  kubectl ")) {
         namespace.run_in_shell(command, init.folder.path());
     }
@@ -51,12 +51,14 @@ fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
     with_namespace("account-state", |namespace| {
         let directory = Upstream::start(Settings::default());
         let slapd = &directory.slapd;
-        let (reader, alice) = (slapd.add_user("reader", READER_PASSWORD), slapd.add_user("alice", "first"));
+        let (service_account, alice) =
+            (slapd.add_user("reader", SERVICE_ACCOUNT_PASSWORD), slapd.add_user("alice", "first"));
         // slapd shows the time of a password only after a change.
         slapd.modify(&alice, &[(Change::Replace, "userPassword", &[b"right"])]);
-        let credentials = |password: &str| namespace.secret("reader", &[("username", &reader), ("password", password)]);
-        protect_with_init(namespace, &directory, &reader);
-        credentials(READER_PASSWORD);
+        let credentials =
+            |password: &str| namespace.secret("reader", &[("username", &service_account), ("password", password)]);
+        protect_with_init(namespace, &directory, &service_account);
+        credentials(SERVICE_ACCOUNT_PASSWORD);
         let proxies = namespace.bind_proxy(
             "corp",
             &format!(
@@ -77,10 +79,10 @@ fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
         let service = proxies.service(389);
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0));
         thread::scope(|scope| {
-            for guesser in 0..GUESSERS {
+            for attacker in 0..ATTACKERS {
                 let alice = &alice;
                 scope.spawn(move || {
-                    for guess in (guesser..GUESSES).step_by(GUESSERS) {
+                    for guess in (attacker..GUESSES).step_by(ATTACKERS) {
                         assert_eq!(login(service, alice, &format!("guess-{guess}")), Outcome::Code(49));
                     }
                 });
@@ -98,12 +100,15 @@ fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
         figures::record_seconds("a wrong Secret: until AccountStateReadable is False", watch.elapsed());
         assert!(told.message.contains("the username in Secret reader with result 49"), "{}", told.message);
         // A pod that gets the new Secret later still logs in successfully, which clears the failure count.
-        let refused = slapd.refused_binds(&reader);
-        assert!((1..=PODS).contains(&refused) && !slapd.locked(&reader), "each pod tries once: {refused} failures");
+        let refused = slapd.refused_binds(&service_account);
+        assert!(
+            (1..=PODS).contains(&refused) && !slapd.locked(&service_account),
+            "each pod tries once: {refused} failures"
+        );
         proxies.condition("Ready", "True");
         assert_eq!(login(service, &alice, "right"), Outcome::Code(0), "logins go on");
 
-        credentials(READER_PASSWORD);
+        credentials(SERVICE_ACCOUNT_PASSWORD);
         proxies.reason("AccountStateReadable", "True", "Readable");
         assert_eq!(proxies.incarnations(), before, "pods and their restarts");
     });

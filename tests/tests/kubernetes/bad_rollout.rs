@@ -20,7 +20,7 @@ fn evict(proxies: &Proxies<'_>, pod: &str) -> bool {
     answer.done
 }
 
-fn wait_until_held_back(proxies: &Proxies<'_>, ordinal: u32) -> Pod {
+fn wait_until_kept_unready(proxies: &Proxies<'_>, ordinal: u32) -> Pod {
     proxies.until("a pod that is held back", PATIENCE, || {
         let pod = proxies.pods().into_iter().find(|pod| pod.ordinal() == ordinal && pod.has_address())?;
         let (_, why) = pod.http("/readyz?requireDirectory=true")?;
@@ -58,7 +58,7 @@ fn a_rollout_with_a_wrong_ca_stays_at_the_first_pod_despite_an_outage_eviction_a
             assert!(stalled.contains(part) && status.output.contains(part), "{stalled}");
         }
         assert!(status.output.contains("1/1 directories"), "{}", status.output);
-        let held = wait_until_held_back(&proxies, 2);
+        let held = wait_until_kept_unready(&proxies, 2);
         assert_eq!(held.http("/readyz").map(|(status, _)| status), Some(200));
 
         directory.slapd.stop();
@@ -72,8 +72,8 @@ fn a_rollout_with_a_wrong_ca_stays_at_the_first_pod_despite_an_outage_eviction_a
         assert_eq!(["corp-0", "corp-2"].map(|pod| evict(&proxies, pod)), [false, true]);
         held.until_gone(PATIENCE);
         proxies.scale(4);
-        wait_until_held_back(&proxies, 2);
-        wait_until_held_back(&proxies, 3);
+        wait_until_kept_unready(&proxies, 2);
+        wait_until_kept_unready(&proxies, 3);
         let service = proxies.service(389);
         assert!((0..60).all(|_| login(service, &alice, "right") == Outcome::Code(0)));
         assert_eq!(proxies.incarnations()[..2], before[..2]);

@@ -131,12 +131,12 @@ listeners:
         // is forwarded.
         proxies.patch("spec: {service: {externalTrafficPolicy: Cluster}}");
         let pod = proxies.pod(0);
-        let distrusted = || closed(&pod, "balanced", "untrusted_proxy_header");
+        let suspect = || closed(&pod, "balanced", "untrusted_proxy_header");
         let forged = directory.slapd.add_user("balancer-forged", "right");
         proxies.until("headers to be distrusted", PATIENCE, || {
             // Until kube-proxy applies the change, connections still come from the balancer's address.
             let _either_way = bind_after(at(BALANCED), &header(CLIENT), &believed, "stale");
-            (distrusted() > 0.0).then_some(())
+            (suspect() > 0.0).then_some(())
         });
         assert_eq!(bind_after(at(BALANCED), &header(FORGED), &forged, "right"), None);
         assert_eq!(directory.slapd.binds(&forged), 0);

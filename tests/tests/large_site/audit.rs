@@ -26,7 +26,7 @@ struct Phone {
 impl Audited {
     /// Follows the members' files until they have all failures, or no event has come for a long time.
     pub(crate) fn read(site: &Site, phones: usize) -> Self {
-        let unheard = |owner: Person| ((owner.dn(), phones::address(owner).to_string()), Phone::default());
+        let unheard = |user: Person| ((user.dn(), phones::address(user).to_string()), Phone::default());
         let mut audited = Self { phones: (0..phones).map(Person).map(unheard).collect() };
         let mut files = Vec::new();
         for member in &site.members {

@@ -4,9 +4,9 @@ use bindproxy_tests::request::{self, Change, Scope};
 use bindproxy_tests::slapd::{Evidence, PEOPLE, SUFFIX, Settings, Slapd};
 
 pub(crate) const THRESHOLD: usize = 5;
-pub(crate) const READER: &str = "bindproxy";
+pub(crate) const SERVICE_ACCOUNT: &str = "bindproxy";
 pub(crate) const HELP_DESK: &str = "helpdesk";
-/// The password of [`READER`] and [`HELP_DESK`].
+/// The password of [`SERVICE_ACCOUNT`] and [`HELP_DESK`].
 pub(crate) const STAFF_PASSWORD: &str = "right";
 pub(crate) const LOCK_INDEX: &str = "pwdAccountLockedTime eq,pres";
 
@@ -65,16 +65,16 @@ pub(crate) fn start(accounts: usize) -> Slapd {
     ] {
         slapd.modify(&format!("cn=default,ou=policies,{SUFFIX}"), &[(Change::Replace, attribute, &[value.as_bytes()])]);
     }
-    slapd.add_user(READER, STAFF_PASSWORD);
+    slapd.add_user(SERVICE_ACCOUNT, STAFF_PASSWORD);
     slapd.add_user(HELP_DESK, STAFF_PASSWORD);
     slapd
 }
 
-/// Gives the first `owners` people their second password, without a proxy seeing it.
-pub(crate) fn change_passwords(slapd: &Slapd, owners: usize) {
+/// Gives the first `users` people their second password, without a proxy seeing it.
+pub(crate) fn change_passwords(slapd: &Slapd, users: usize) {
     let mut admin = slapd.admin();
-    for owner in (0..owners).map(Person) {
-        assert_eq!(admin.ask(&request::replace_password(&owner.dn(), &owner.second_password())).code(), 0);
+    for user in (0..users).map(Person) {
+        assert_eq!(admin.ask(&request::replace_password(&user.dn(), &user.second_password())).code(), 0);
     }
 }
 

@@ -19,15 +19,15 @@ pub(crate) struct Explained {
 }
 
 /// Asks the members in turn about users from the whole range.
-pub(crate) fn explain(site: &Site, owners: usize) -> Explained {
+pub(crate) fn explain(site: &Site, users: usize) -> Explained {
     let mut explained = Explained::default();
     for (caller, member) in (0..CALLERS).zip(site.members.iter().cycle()) {
-        let owner = Person(caller * owners / CALLERS);
-        let (status, answer) = reading::ask(&member.proxy, &owner.login());
+        let user = Person(caller * users / CALLERS);
+        let (status, answer) = reading::ask(&member.proxy, &user.login());
         let finding = answer["finding"].as_str().map_or_else(|| format!("status {status}"), str::to_owned);
         let devices = answer["devices"].as_array().into_iter().flatten();
         let sources: Vec<&str> = devices.filter_map(|device| device["source"].as_str()).collect();
-        if finding == "oldPassword" && sources == [phones::address(owner).to_string()] {
+        if finding == "oldPassword" && sources == [phones::address(user).to_string()] {
             explained.with_source += 1;
         }
         *explained.findings.entry(finding).or_default() += 1;

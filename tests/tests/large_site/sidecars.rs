@@ -10,7 +10,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::wait::Stopwatch;
 
-use crate::directory::{self, READER, STAFF_PASSWORD, THRESHOLD};
+use crate::directory::{self, SERVICE_ACCOUNT, STAFF_PASSWORD, THRESHOLD};
 use crate::flood::flood;
 use crate::options;
 
@@ -32,7 +32,7 @@ fn start(slapd: &Slapd, files: &Scratch, size: usize, workers: usize) -> Vec<Pro
             .argument(&format!("--workers={workers}"))
             .member(&cluster.member(number).with_seeds(&seeds), "maxEntries: 10000")
             .applications("{name: Wiki, listeners: [plain]}")
-            .section("directory", &format!("bindDN: '{}', passwordFile: {password_file:?}", Slapd::dn(READER)))
+            .section("directory", &format!("bindDN: '{}', passwordFile: {password_file:?}", Slapd::dn(SERVICE_ACCOUNT)))
             .section("softLockout", "");
         sidecars.push(configuration.start());
     }

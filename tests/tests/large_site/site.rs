@@ -15,7 +15,7 @@ use bindproxy_tests::{ports, wait};
 use serde_json::Value;
 
 use crate::clients::Service;
-use crate::directory::{HELP_DESK, READER, STAFF_PASSWORD};
+use crate::directory::{HELP_DESK, SERVICE_ACCOUNT, STAFF_PASSWORD};
 
 pub(crate) const WORKERS: usize = 2;
 /// The default of `audit.intervalSeconds`.
@@ -118,7 +118,7 @@ impl Member {
         let without_audit = Configuration::in_front_of(&slapd.endpoint())
             .argument(&format!("--workers={WORKERS}"))
             .member(member, &format!("{state_file}{cache_fields}"))
-            .section("directory", &format!("bindDN: '{}', passwordFile: {password_file:?}", Slapd::dn(READER)))
+            .section("directory", &format!("bindDN: '{}', passwordFile: {password_file:?}", Slapd::dn(SERVICE_ACCOUNT)))
             .section("softLockout", "")
             .section("statusPage", &format!("address: '{page}', login: {{viewers: '(uid={HELP_DESK})'}}"));
         let proxy = Self::with_audit(&without_audit, &files, AUDIT_INTERVAL_SECONDS).start();

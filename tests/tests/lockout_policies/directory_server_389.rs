@@ -5,7 +5,7 @@ use std::time::Duration;
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::directory_server_389::{DirectoryServer389, PEOPLE};
 use bindproxy_tests::front;
-use bindproxy_tests::guessing::stop_ends_with_the_lock_time;
+use bindproxy_tests::guessing::block_ends_with_the_lock_time;
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::stale_device::login;
@@ -18,14 +18,14 @@ use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_389};
 /// The server with a threshold of 3, and a service account with the recommended access rules.
 struct Setting {
     server: &'static DirectoryServer389,
-    reader: String,
+    service_account: String,
     /// Entries that this test added, which other tests must not find.
     added: Vec<String>,
     _turn: MutexGuard<'static, ()>,
 }
 
 impl Setting {
-    fn new(reader: &str) -> Self {
+    fn new(service_account: &str) -> Self {
         let server = DirectoryServer389::shared();
         let turn = TURN_AT_389.lock();
         let policy = [
@@ -36,10 +36,16 @@ impl Setting {
         ];
         front::replace(&mut server.admin(), "cn=config", &policy);
         // The service account's own entry does not show that accounts can be read, and this test may be the first.
-        server.add_user(&format!("beside-{reader}"), "right");
-        let setting = Self { server, reader: server.add_user(reader, PASSWORD), added: Vec::new(), _turn: turn };
-        setting.add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&setting.reader)));
-        setting.add_rule("cn=config", &grant::configuration_rule(&setting.reader));
+        server.add_user(&format!("beside-{service_account}"), "right");
+        let setting = Self {
+            server,
+            service_account: server.add_user(service_account, PASSWORD),
+            added: Vec::new(),
+            _turn: turn,
+        };
+        setting
+            .add_rule(PEOPLE, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&setting.service_account)));
+        setting.add_rule("cn=config", &grant::configuration_rule(&setting.service_account));
         setting
     }
 
@@ -48,7 +54,7 @@ impl Setting {
     }
 
     fn hide(&self, dn: &str, attribute: &str) {
-        let who = &self.reader;
+        let who = &self.service_account;
         self.add_rule(
             dn,
             &format!(r#"(targetattr="{attribute}")(version 3.0; acl "no"; deny (all) userdn="ldap:///{who}";)"#),
@@ -66,7 +72,7 @@ impl Setting {
     }
 
     fn proxy(&self) -> Reading {
-        Reading::with(self.server, &self.reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT])
+        Reading::with(self.server, &self.service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT])
     }
 }
 
@@ -147,7 +153,7 @@ fn an_attacker_is_blocked_for_the_lockout_duration_of_a_local_policy() {
     let (dn, _) = setting.add_under("stopped", &brief);
     let reading = setting.proxy();
     assert_eq!(reading.safety()["reason"], "Safe");
-    stop_ends_with_the_lock_time(setting.server, &reading.proxy.endpoint(), &dn, Duration::from_secs(6));
+    block_ends_with_the_lock_time(setting.server, &reading.proxy.endpoint(), &dn, Duration::from_secs(6));
 }
 
 #[test]
@@ -177,14 +183,14 @@ fn an_account_created_by_dsidm_can_be_read() {
     let mut setting = Setting::new("class-reader");
     let base = "ou=staff,dc=example,dc=org";
     let (dn, mut admin) = (format!("uid=modern,{base}"), setting.server.admin());
-    let reader = setting.server.add_user("staff-reader", PASSWORD);
-    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
+    let service_account = setting.server.add_user("staff-reader", PASSWORD);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&service_account));
     front::add(&mut admin, base, &[("objectClass", "organizationalUnit"), ("aci", &rule)]);
     let classes = ["nsPerson", "nsAccount", "nsOrgPerson"].map(|class| ("objectClass", class));
     let names = [("cn", "modern"), ("displayName", "Modern"), ("userPassword", "right")];
     front::add(&mut admin, &dn, &[&classes[..], &names].concat());
     setting.added.extend([dn.clone(), base.to_owned()]);
-    let reading = Reading::with(setting.server, &reader, PASSWORD, &[PATIENT]);
+    let reading = Reading::with(setting.server, &service_account, PASSWORD, &[PATIENT]);
     let (status, output) = check(&reading.proxy);
     assert_eq!(status, Some(0), "{output}");
     assert_eq!(reading.explain(&dn)["account"]["failures"], 0);

@@ -12,12 +12,12 @@ use crate::{PASSWORD, SOFT_LOCKOUT, add_account};
 #[test]
 fn a_server_that_has_not_answered_yet_is_reported_as_pending_not_unprotected() {
     let slapd = Slapd::start(&Settings::default());
-    let reader = slapd.add_user("reader", PASSWORD);
+    let service_account = slapd.add_user("reader", PASSWORD);
     add_account(&slapd);
     slapd.process().freeze();
     let policy = ("lockoutPolicy", "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0");
     let patient = ("upstreamPolicy", "requestTimeoutSeconds: 60, healthCheck: {failureThreshold: 20}");
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, policy, patient]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, policy, patient]);
     let upstream = || {
         let (_, body) = reading.proxy.get("/statusz").expect("an answer");
         serde_json::from_str::<Value>(&body).expect("JSON")["upstreams"][0].take()

@@ -50,12 +50,12 @@ const POLICIES: [(u32, u32, &str); 3] = [
 ];
 
 /// Returns what `check --connect` says with this service account.
-fn check(directory: &dyn TestDirectory, reader: &str, password: &str) -> String {
+fn check(directory: &dyn TestDirectory, service_account: &str, password: &str) -> String {
     let files = Scratch::new("reader");
     let file = files.write("directory.password", password);
-    let fields = match reader {
+    let fields = match service_account {
         "" => String::new(),
-        _ => format!("bindDN: '{reader}', passwordFile: {}", file.display()),
+        _ => format!("bindDN: '{service_account}', passwordFile: {}", file.display()),
     };
     let proxy = Configuration::in_front_of(&directory.endpoint()).section("directory", &fields).start();
     process::outcome(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file())).1
@@ -74,8 +74,8 @@ fn add_account(directory: &dyn TestDirectory) {
     directory.modify(&dn, &[(Change::Replace, "userPassword", &[b"present"])]);
 }
 
-fn expect(directory: &dyn TestDirectory, reader: &str, password: &str, expected: &str) {
-    let output = check(directory, reader, password);
+fn expect(directory: &dyn TestDirectory, service_account: &str, password: &str, expected: &str) {
+    let output = check(directory, service_account, password);
     assert!(output.contains(&format!("lockout at directory: {expected}")), "{expected}:\n{output}");
 }
 
@@ -113,10 +113,10 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
         set(directory, "cn=config", &attributes);
         expect(directory, MANAGER, MANAGER_PASSWORD, expected);
     }
-    let reader = directory.add_user("reader", "reader-password");
-    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&reader));
+    let service_account = directory.add_user("reader", "reader-password");
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&service_account));
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
-    expect(directory, &reader, "reader-password", UNREADABLE);
+    expect(directory, &service_account, "reader-password", UNREADABLE);
 }
 
 #[test]

@@ -17,8 +17,8 @@ const OPEN: &str = "to * by * read";
 fn start(settings: &Settings) -> (Slapd, String) {
     let slapd = Slapd::start(settings);
     front::replace(&mut slapd.admin(), DEFAULT, &[("pwdMaxFailure", "9"), ("pwdMustChange", "FALSE")]);
-    let reader = slapd.add_user("reader", PASSWORD);
-    (slapd, reader)
+    let service_account = slapd.add_user("reader", PASSWORD);
+    (slapd, service_account)
 }
 
 fn with_rule(rule: &str) -> (Slapd, String) {
@@ -41,16 +41,16 @@ fn one_hidden_attribute_fails_the_check_and_is_never_reported_as_safe() {
         ("pwdAccountLockedTime", "compare", "HiddenLock", "hides whether an account is locked"),
         ("pwdChangedTime", "none", "HiddenChange", "hides when the password"),
     ] {
-        let (slapd, reader) = with_rule(&format!("to attrs={attribute} by self read by * {right}"));
+        let (slapd, service_account) = with_rule(&format!("to attrs={attribute} by self read by * {right}"));
         let dn = slapd.add_user("alice", "right");
         assert_eq!(login(&slapd.endpoint(), &dn, "wrong"), 49);
-        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+        let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
         assert_eq!(reading.safety()["gap"], gap, "{attribute}");
         assert_eq!(reading.proxy.metric("bindproxy_lockout_safe", &[]), 0.0);
         assert_eq!(reading.access()["reason"], "NoRights");
         let (status, output) = check(&reading.proxy);
         assert!(status == Some(1) && output.contains(words), "{output}");
-        assert!(output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader))), "{output}");
+        assert!(output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&service_account))), "{output}");
         let account = &reading.explain(&dn)["account"];
         assert_eq!(account["failuresHidden"] == true, gap == "HiddenCounter", "{account}");
         assert_eq!(account["lockHidden"] == true, gap == "HiddenLock", "{account}");
@@ -69,15 +69,15 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         let rule = format!("{attributes} by dn.exact={} read by * break", Slapd::dn("reader"));
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
         let global = "access to dn.base=\"\" by * read";
-        let (slapd, reader) = start(&Settings { access, global, ..Settings::default() });
+        let (slapd, service_account) = start(&Settings { access, global, ..Settings::default() });
         let strict = add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
-        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+        let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
         assert_eq!(reading.safety()["reason"], "Safe", "{release}");
         reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
         let (status, output) = check(&reading.proxy);
         assert_eq!(status, Some(0), "{release}: {output}");
         let warns = output.contains("hides which policy")
-            && output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader)));
+            && output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&service_account)));
         assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
         // No access rule reveals which of the two policies is the default, so the proxy assumes the strictest with each
         // of them.
@@ -91,9 +91,9 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
 fn the_check_fails_if_policy_names_are_hidden_and_one_policy_is_unreadable() {
     let hidden = ["to attrs=pwdPolicySubentry by * none", "to filter=(sn=closed) attrs=pwdLockout by * search", OPEN];
     let settings = Settings { access: hidden.map(str::to_owned).to_vec(), ..Settings::default() };
-    let (slapd, reader) = start(&settings);
+    let (slapd, service_account) = start(&settings);
     add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.safety()["gap"], "HiddenPolicy");
     assert_eq!(check(&reading.proxy).0, Some(1));
 }
@@ -101,10 +101,10 @@ fn the_check_fails_if_policy_names_are_hidden_and_one_policy_is_unreadable() {
 #[test]
 fn a_single_hidden_account_is_detected_at_its_login_and_other_entries_are_ignored() {
     let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
-    let (slapd, reader) = with_rule(only);
+    let (slapd, service_account) = with_rule(only);
     let alice = slapd.add_user("alice", "right");
     add_under(&slapd, "same", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "9")]);
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     let policy = "cn=same,ou=policies,dc=example,dc=org";
     for entry in ["cn=Subschema", PEOPLE, DEFAULT, policy, &Slapd::dn("nobody")] {
@@ -130,11 +130,11 @@ fn a_single_hidden_account_is_detected_at_its_login_and_other_entries_are_ignore
 
 #[test]
 fn each_account_has_the_budget_of_its_own_policy() {
-    let (slapd, reader) = start(&Settings::default());
+    let (slapd, service_account) = start(&Settings::default());
     let [four, seven, never] = [("four", "TRUE", "4"), ("seven", "TRUE", "7"), ("never", "FALSE", "3")]
         .map(|(name, locks, most)| add_under(&slapd, name, &[("pwdLockout", locks), ("pwdMaxFailure", most)]));
     let usual = slapd.add_user("usual", "right");
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     for (dn, threshold) in [(&four, 4), (&seven, 7), (&usual, 4)] {
         assert_eq!(reading.explain(dn)["account"]["maxFailures"], threshold, "{dn}");
         reading.guess(dn, 12);
@@ -148,16 +148,16 @@ fn each_account_has_the_budget_of_its_own_policy() {
     assert!(status == Some(0) && output.contains("set lockoutPolicy to the default policy"), "{output}");
 
     let written = ("lockoutPolicy", "maxFailures: 9, windowSeconds: 0, lockoutSeconds: 0");
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
     assert_eq!([&four, &usual].map(|dn| reading.explain(dn)["account"]["maxFailures"].clone()), [4, 9]);
 }
 
 #[test]
 fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
     let global = "database config\naccess to * by users read";
-    let (slapd, reader) = start(&Settings { global, ..Settings::default() });
+    let (slapd, service_account) = start(&Settings { global, ..Settings::default() });
     add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.explain(&slapd.add_user("usual", "right"))["account"]["maxFailures"], 9);
 }
 
@@ -165,10 +165,10 @@ fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
 fn a_configured_policy_does_not_cover_an_account_whose_own_policy_is_hidden() {
     let closed = "to dn.base=cn=closed,ou=policies,dc=example,dc=org";
     for rule in [format!("{closed} by * none"), format!("{closed} attrs=pwdLockout by * search")] {
-        let (slapd, reader) = with_rule(&rule);
+        let (slapd, service_account) = with_rule(&rule);
         add_under(&slapd, "closed", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "2")]);
         let written = ("lockoutPolicy", "maxFailures: 9, windowSeconds: 0, lockoutSeconds: 0");
-        let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+        let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
         assert_eq!(reading.safety()["gap"], "HiddenPolicy", "{rule}");
         assert_eq!(check(&reading.proxy).0, Some(1));
     }
@@ -178,9 +178,9 @@ fn a_configured_policy_does_not_cover_an_account_whose_own_policy_is_hidden() {
 fn a_reduced_reserve_is_reported_by_check_log_and_status() {
     const TOLD: &str = "softLockout.reserve shrinks from 2 to 1";
     let slapd = Slapd::start(&Settings::default());
-    let reader = slapd.add_user("reader", PASSWORD);
+    let service_account = slapd.add_user("reader", PASSWORD);
     slapd.add_user("alice", "right");
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.safety()["reason"], "Safe");
     let (status, output) = check(&reading.proxy);
     assert_eq!(status, Some(0));
@@ -191,8 +191,8 @@ fn a_reduced_reserve_is_reported_by_check_log_and_status() {
 
 #[test]
 fn explain_agrees_with_slapd_about_the_right_password() {
-    let (slapd, reader) = start(&Settings::default());
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[PATIENT]);
+    let (slapd, service_account) = start(&Settings::default());
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[PATIENT]);
     let (past, future) = ("20200101000000Z", "20990101000000Z");
     for (number, (attribute, time, obstacle)) in [
         ("pwdStartTime", future, Some("notNow")),
@@ -216,15 +216,15 @@ fn explain_agrees_with_slapd_about_the_right_password() {
 /// Without `ppolicy_use_lockout`, slapd refuses a locked account like a wrong password.
 #[test]
 fn a_service_account_password_that_worked_is_retried_when_a_lockout_would_have_ended() {
-    let (slapd, reader) = start(&Settings::default());
+    let (slapd, service_account) = start(&Settings::default());
     let brief = [("pwdMaxFailure", "3"), ("pwdLockoutDuration", "2"), ("pwdFailureCountInterval", "2")];
     front::replace(&mut slapd.admin(), DEFAULT, &brief);
     let dn = slapd.add_user("alice", "right");
-    let reading = Reading::with(&slapd, &reader, PASSWORD, &[PATIENT]);
+    let reading = Reading::with(&slapd, &service_account, PASSWORD, &[PATIENT]);
     assert_eq!(reading.safety()["reason"], "Safe");
     let lock = (Change::Replace, "pwdAccountLockedTime", &[&b"000001010000Z"[..]][..]);
-    slapd.modify(&reader, &[lock]);
+    slapd.modify(&service_account, &[lock]);
     assert!(reading.explain(&dn)["error"].to_string().contains("or the account is locked"));
-    slapd.unlock(&reader);
+    slapd.unlock(&service_account);
     wait::until_true("accounts to be read", PATIENCE, || reading.explain(&dn)["account"].is_object());
 }

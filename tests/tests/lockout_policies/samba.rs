@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_tests::front;
-use bindproxy_tests::guessing::stop_ends_with_the_lock_time;
+use bindproxy_tests::guessing::block_ends_with_the_lock_time;
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba, unicode_password};
@@ -54,18 +54,18 @@ pub(crate) fn add_fine_grained_policy(samba: &'static Samba, threshold: &str, ac
 #[test]
 fn a_fine_grained_policy_is_followed_or_reported_as_hidden() {
     let (samba, _turn) = with_threshold("0");
-    let reader = samba.add_user("pso-reader", PASSWORD);
+    let service_account = samba.add_user("pso-reader", PASSWORD);
     let dn = samba.add_user("under-pso", "right");
     let _policy = add_fine_grained_policy(samba, "5", std::slice::from_ref(&dn));
 
-    let ordinary = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let ordinary = Reading::with(samba, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(ordinary.safety()["gap"], "HiddenPolicy");
     let (status, output) = check(&ordinary.proxy);
     assert!(status == Some(1) && output.contains("Password Settings Container"), "{output}");
 
     assert!(output.contains("coversHidden: true"), "{output}");
     let written = ("lockoutPolicy", "maxFailures: 5, windowSeconds: 3600, lockoutSeconds: 3600, coversHidden: true");
-    let covered = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
+    let covered = Reading::with(samba, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT, written]);
     let (status, output) = check(&covered.proxy);
     assert!(status == Some(0) && covered.safety()["gap"].is_null(), "{output}");
     covered.guess(&dn, 8);
@@ -76,7 +76,7 @@ fn a_fine_grained_policy_is_followed_or_reported_as_hidden() {
     assert_eq!(reading.safety()["maxFailures"], 5);
     reading.guess(&dn, 8);
     assert!((2..=3).contains(&samba.failures(&dn)) && !samba.locked(&dn));
-    assert!(reading.explain(&reader)["account"]["maxFailures"].is_null());
+    assert!(reading.explain(&service_account)["account"]["maxFailures"].is_null());
 }
 
 /// Because of this, the failure budget is not renewed when a lockout ends, and the simulation's model keeps the
@@ -107,7 +107,7 @@ fn an_attacker_is_blocked_for_the_lockout_duration_of_the_domain() {
     front::replace(&mut samba.admin(), DOMAIN, &[("lockoutDuration", SIX_SECONDS)]);
     let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     assert_eq!(reading.safety()["maxFailures"], 5);
-    stop_ends_with_the_lock_time(samba, &reading.proxy.endpoint(), &dn, Duration::from_secs(6));
+    block_ends_with_the_lock_time(samba, &reading.proxy.endpoint(), &dn, Duration::from_secs(6));
     samba.modify(DOMAIN, &[(Change::Replace, "lockoutDuration", &[&usual[0]])]);
 }
 
@@ -125,8 +125,8 @@ fn all_but_the_counter() -> Vec<u8> {
 #[test]
 fn a_hidden_failure_count_of_one_account_is_not_treated_as_zero() {
     let (samba, _turn) = with_threshold("5");
-    let reader = samba.add_user("denied-reader", PASSWORD);
-    let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let service_account = samba.add_user("denied-reader", PASSWORD);
+    let reading = Reading::with(samba, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     let account = Added(samba, samba.add_user("closed", "right"));
     samba.modify(&account.1, &[(Change::Replace, "nTSecurityDescriptor", &[&all_but_the_counter()])]);
@@ -139,12 +139,12 @@ fn a_hidden_failure_count_of_one_account_is_not_treated_as_zero() {
 #[test]
 fn a_second_reset_that_requires_a_password_change_is_detected() {
     let (samba, _turn) = with_threshold("5");
-    let (reader, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
+    let (service_account, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
     let reset = |password| {
         samba.modify(&dn, &[(Change::Replace, "unicodePwd", &[&unicode_password(password)])]);
         samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"0"])]);
     };
-    let reading = Reading::with(samba, &reader, PASSWORD, &[PATIENT]);
+    let reading = Reading::with(samba, &service_account, PASSWORD, &[PATIENT]);
     let answer = || reading.proxy.endpoint().connect().ask(&request::bind(&dn, "second")).diagnostic();
     reset("first");
     assert!(answer().contains("data 52e") && answer().contains("data 52e"));
@@ -157,7 +157,7 @@ fn a_second_reset_that_requires_a_password_change_is_detected() {
 #[test]
 fn every_name_that_samba_accepts_resolves_to_the_account() {
     let (samba, _turn) = with_threshold("5");
-    let reader = samba.add_user("forms-reader", PASSWORD);
+    let service_account = samba.add_user("forms-reader", PASSWORD);
     let more = [("userPrincipalName", "jürgen.k@mail.example"), ("displayName", "Jürgen K")];
     let dn = samba.add_user_with("jü k", "right", &more);
     let octets = samba.values(&dn, "objectSid").remove(0);
@@ -196,7 +196,7 @@ fn every_name_that_samba_accepts_resolves_to_the_account() {
     println!("Samba takes {} of {} names", taken.len(), plain.len() * 4);
     assert!(taken.len() > plain.len(), "{taken:?}");
 
-    let reading = Reading::with(samba, &reader, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
+    let reading = Reading::with(samba, &service_account, PASSWORD, &[SOFT_LOCKOUT, PATIENT]);
     let unfound = || reading.proxy.metric("bindproxy_account_reads_total", &[("result", "not_found")]);
     let is_missed = |name: &&String| {
         let before = unfound();

@@ -15,8 +15,8 @@ use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, add_account};
 fn start() -> (Slapd, String) {
     let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
-    let reader = slapd.add_user("reader", PASSWORD);
-    (slapd, reader)
+    let service_account = slapd.add_user("reader", PASSWORD);
+    (slapd, service_account)
 }
 
 fn status(proxy: &Proxy) -> Value {
@@ -25,10 +25,10 @@ fn status(proxy: &Proxy) -> Value {
 
 #[test]
 fn a_server_that_never_locks_does_not_hide_one_that_does() {
-    let [(lax, reader), (strict, _)] = [start(), start()];
+    let [(lax, service_account), (strict, _)] = [start(), start()];
     front::replace(&mut lax.admin(), "cn=default,ou=policies,dc=example,dc=org", &[("pwdLockout", "FALSE")]);
     let both = Configuration::default().upstream("lax", &lax.endpoint(), "").upstream("strict", &strict.endpoint(), "");
-    let reading = Reading::configured(both.section(PATIENT.0, PATIENT.1), &reader, PASSWORD);
+    let reading = Reading::configured(both.section(PATIENT.0, PATIENT.1), &service_account, PASSWORD);
     reading.proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     assert_eq!(status(&reading.proxy)["lockout"]["reason"], "Safe");
 }
@@ -36,7 +36,7 @@ fn a_server_that_never_locks_does_not_hide_one_that_does() {
 /// If the standbys were queried one after the other, their timeouts would add up to far more than the test waits.
 #[test]
 fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_later_server() {
-    let (slapd, reader) = start();
+    let (slapd, service_account) = start();
     let links: Vec<Forwarder> = (0..20).map(|_| Forwarder::start(slapd.endpoint().socket_address())).collect();
     let mut configuration = Configuration::default().upstream("primary", &slapd.endpoint(), "");
     for (number, link) in links.iter().enumerate() {
@@ -45,7 +45,7 @@ fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_late
     }
     let policy = format!("requestTimeoutSeconds: {}", PATIENCE.as_secs().div_ceil(2));
     let configuration = configuration.upstream("last", &slapd.endpoint(), "priority: 1");
-    let reading = Reading::configured(configuration.section("upstreamPolicy", &policy), &reader, PASSWORD);
+    let reading = Reading::configured(configuration.section("upstreamPolicy", &policy), &service_account, PASSWORD);
     wait::until_true("the verdict", 2 * PATIENCE, || reading.proxy.log().contains("the state of accounts can be read"));
     assert_eq!(reading.access_at(21)["reason"], "Readable");
     assert_eq!(reading.proxy.metric("bindproxy_lockout_at_risk", &[]), 0.0);
@@ -53,10 +53,10 @@ fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_late
 
 #[test]
 fn the_shadow_report_says_that_it_excludes_soft_lockout() {
-    let (slapd, reader) = start();
+    let (slapd, service_account) = start();
     let shadow = ("cache", "mode: Shadow");
     for (sections, says) in [(&[shadow, SOFT_LOCKOUT][..], true), (&[shadow], false)] {
-        let reading = Reading::with(&slapd, &reader, PASSWORD, sections);
+        let reading = Reading::with(&slapd, &service_account, PASSWORD, sections);
         let mut command = Command::new(binary());
         let (_, report) = process::outcome(command.args(["report", "--admin", &reading.proxy.admin_url()]));
         assert!(report.contains("0 correct passwords would have been rejected"), "{report}");

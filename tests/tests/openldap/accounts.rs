@@ -9,15 +9,15 @@ use crate::every_directory::first_contact::Contact;
 
 #[test]
 fn the_suggested_access_rule_is_enough_to_read_accounts() {
-    let reader = Slapd::dn("reader");
+    let service_account = Slapd::dn("reader");
     let closed = "to * by anonymous auth by * none".to_owned();
-    let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&reader));
+    let rule = grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&service_account));
     for (access, readable) in [(vec![closed.clone()], false), (vec![rule.clone(), closed], true)] {
         let slapd = Slapd::start(&Settings { access, ..Settings::default() });
         slapd.add_user("reader", "reader-password");
         let dn = slapd.add_user("alice", "right");
         slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"new"])]);
-        let reading = Reading::start(&slapd, &reader, "reader-password");
+        let reading = Reading::start(&slapd, &service_account, "reader-password");
         let (said, (status, output)) = (reading.explain(&dn), check(&reading.proxy));
         println!("{said}\n{output}");
         assert_eq!(said["account"].is_object(), readable, "{said}");
@@ -42,7 +42,8 @@ fn the_suggested_access_rule_is_enough_to_read_accounts() {
 #[test]
 fn a_service_account_that_must_change_its_password_is_not_reported_as_lacking_rights() {
     let slapd = crate::directory();
-    let reader = slapd.add_user("reset-reader", "old");
-    slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"new"])]);
-    Contact::new(&slapd.ldaps(), &reader, "new").is_refused("the password of directory.bindDN must be changed");
+    let service_account = slapd.add_user("reset-reader", "old");
+    slapd.modify(&service_account, &[(Change::Replace, "userPassword", &[b"new"])]);
+    Contact::new(&slapd.ldaps(), &service_account, "new")
+        .is_refused("the password of directory.bindDN must be changed");
 }

@@ -58,7 +58,7 @@ fn files_of(Identity { certificate_file, key_file }: &Identity) -> String {
 fn logins_keep_working_after_a_mistake_in_any_field() {
     let slapd = with_alice(&Settings { demands_certificates: true, tls: TlsOffer::Version12, ..Settings::default() });
     let folder = Scratch::new("stranger");
-    let stranger = Authority::new(folder.path());
+    let foreign = Authority::new(folder.path());
     let port = format!("port: {}", slapd.ldaps().socket_address().port());
     let ca = format!("caFile: {:?}, ", slapd.authority().ca_file);
     let client = files_of(&slapd.authority().client("proxy", "a proxy"));
@@ -66,7 +66,7 @@ fn logins_keep_working_after_a_mistake_in_any_field() {
     let with = |fields: &str| Configuration::default().written_upstream(&format!("name: dc1, {fields}"));
     let proxy = serving(&with(&right));
 
-    let other_pin = format!("pinnedCertificateFile: {:?}, ", stranger.server("other", &[]).certificate_file);
+    let other_pin = format!("pinnedCertificateFile: {:?}, ", foreign.server("other", &[]).certificate_file);
     for (mistake, told) in [
         (right.replace("127.0.0.1", "127.0.0.2"), "correct host and port"),
         (right.replace(&port, &format!("port: {}", ports::free_address().port())), "correct host and port"),
@@ -74,12 +74,12 @@ fn logins_keep_working_after_a_mistake_in_any_field() {
         (format!("socket: {:?}", folder.join("ldapi")), "correct socket"),
         (right.replace("LDAPS", "StartTLS"), "tls.mode: LDAPS"),
         (right.replace(&ca, ""), "tls.caFile"),
-        (right.replace(&ca, &format!("caFile: {:?}, ", stranger.ca_file)), "tls.caFile"),
+        (right.replace(&ca, &format!("caFile: {:?}, ", foreign.ca_file)), "tls.caFile"),
         (right.replace(&ca, &other_pin), "tls.pinnedCertificateFile"),
         (right.replace("LDAPS", "LDAPS, serverName: dc7.corp.example"), "tls.serverName"),
         (right.replace("LDAPS", "LDAPS, minVersion: TLSv1.3"), "TLS"),
         (right.replace(&client, ""), "tls.certificateFile"),
-        (right.replace(&client, &files_of(&stranger.client("proxy", "a proxy"))), "dc1: "),
+        (right.replace(&client, &files_of(&foreign.client("proxy", "a proxy"))), "dc1: "),
     ] {
         proxy.write(&with(&mistake));
         expect_to_wait(&proxy, told);

@@ -13,10 +13,10 @@ fn guesses_and_an_old_password_can_be_told_apart() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("two-devices", "right");
-    let (phone, guesser) = (proxy.endpoint(), proxy.unix());
+    let (phone, attacker) = (proxy.endpoint(), proxy.unix());
     assert_eq!(login(&phone, &dn, "right"), 0);
     (0..10).for_each(|_| assert_eq!(login(&phone, &dn, "old"), 49));
-    (0..2).for_each(|guess| assert_eq!(login(&guesser, &dn, &format!("guess-{guess}")), 49));
+    (0..2).for_each(|guess| assert_eq!(login(&attacker, &dn, &format!("guess-{guess}")), 49));
 
     let explain = |more: &[&str]| {
         let mut command = Command::new(binary());

@@ -30,7 +30,7 @@ fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exemp
         PASSWORD,
         &[("pwdPolicySubentry", &policy), ("pwdChangedTime", &time_after(-3_600))],
     );
-    let [reader, other] = ["reader", "other"].map(|user| slapd.add_user(user, "right"));
+    let [service_account, other] = ["reader", "other"].map(|user| slapd.add_user(user, "right"));
     let logins = Hold::new(|request| request.login().is_some_and(|(_, password)| password == PASSWORD));
     let front = Front::before(slapd.endpoint(), logins.clone());
     let configuration = Configuration::in_front_of(&front.endpoint())
@@ -38,7 +38,7 @@ fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exemp
         .section("softLockout", "reserve: 2")
         .section("lockoutPolicy", "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0")
         .argument("--workers=1");
-    let reading = Reading::configured(configuration, &reader, "right");
+    let reading = Reading::configured(configuration, &service_account, "right");
     reading.safety();
     let proxy = &reading.proxy;
     logins.allow(1);

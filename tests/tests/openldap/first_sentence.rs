@@ -52,9 +52,9 @@ fn a_hidden_pwd_max_age_is_not_mistaken_for_a_password_that_never_expires() {
     {
         let access = vec![rule, "to * by anonymous auth by * none".to_owned()];
         let slapd = Slapd::start(&Settings { access, ..Settings::default() });
-        let reader = slapd.add_user("reader", "reader-password");
+        let service_account = slapd.add_user("reader", "reader-password");
         let dn = slapd.add_user_with("alice", "right", &[("pwdChangedTime", LONG_AGO)]);
-        let said = about_refused(&slapd, &Reading::start(&slapd, &reader, "reader-password").proxy, &dn);
+        let said = about_refused(&slapd, &Reading::start(&slapd, &service_account, "reader-password").proxy, &dn);
         assert!(said.ends_with(expected), "{said}");
     }
 }

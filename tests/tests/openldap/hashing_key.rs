@@ -19,7 +19,7 @@ const PAUSE: Duration = Duration::from_millis(1_200);
 
 fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) -> Configuration) {
     let slapd = Slapd::start(&Settings::default());
-    let (reader, files) = (slapd.add_user("reader", "reader-password"), Scratch::new("hashing-key"));
+    let (service_account, files) = (slapd.add_user("reader", "reader-password"), Scratch::new("hashing-key"));
     // A failure just after a change would be remembered only briefly.
     let dn = slapd.add_user_with("early", "former", &[("pwdChangedTime", &time_after(-3_600))]);
     let password = files.write("password", "reader-password").display().to_string();
@@ -27,7 +27,7 @@ fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) 
     let with_keys = |keys: String| {
         protect(Configuration::in_front_of(&slapd.endpoint()))
             .section("upstreamPolicy", PATIENT)
-            .section("directory", &format!("bindDN: '{reader}', passwordFile: {password}, checkSeconds: 1"))
+            .section("directory", &format!("bindDN: '{service_account}', passwordFile: {password}, checkSeconds: 1"))
             .section("cache", &format!("firstTTLSeconds: 300, ttlSeconds: 300, {keys}"))
     };
     let proxy = with_keys(format!("keyFile: {old}")).start();
@@ -63,9 +63,9 @@ fn members_without_a_common_key_are_reported_as_not_safe_except_during_a_rotatio
     let configuration = |member: &_, cache: &str| {
         Configuration::in_front_of(&slapd.endpoint()).section("directory", "").member(member, cache)
     };
-    let mut stranger = cluster.member(1);
-    let common_key = std::mem::replace(&mut stranger.hash_key_file, other_key);
-    let members = [configuration(&cluster.member(0), "").start(), configuration(&stranger, "").start()];
+    let mut non_member = cluster.member(1);
+    let common_key = std::mem::replace(&mut non_member.hash_key_file, other_key);
+    let members = [configuration(&cluster.member(0), "").start(), configuration(&non_member, "").start()];
     let status = |member: &Proxy| member.get("/api/v1/status").unwrap().1;
     for member in &members {
         member.wait_for_gauge("bindproxy_lockout_at_risk", &[], 1.0);
@@ -73,7 +73,7 @@ fn members_without_a_common_key_are_reported_as_not_safe_except_during_a_rotatio
         assert!(status(member).contains("their hashing keys differ") && status(member).contains("DifferentKey"));
         assert_eq!(member.log().matches("their hashing keys differ").count(), 1);
     }
-    members[1].reconfigure(&configuration(&stranger, &format!("previousKeyFile: {common_key:?}")));
+    members[1].reconfigure(&configuration(&non_member, &format!("previousKeyFile: {common_key:?}")));
     for member in &members {
         member.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
         assert!(!status(member).contains("hashing keys differ"));

@@ -14,9 +14,9 @@ use bindproxy_tests::test_directory::TestDirectory as _;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{front, ports, process};
 
+use crate::blocked_source_reports::{MAIL, RIGHT, bind, directory, explain, guess};
 use crate::every_directory::pasted_names::run;
 use crate::every_directory::unlock::unlock_as_advised;
-use crate::stopped_source_reports::{MAIL, RIGHT, bind, directory, explain, guess};
 
 const VPN: Ipv4Addr = Ipv4Addr::new(127, 20, 61, 8);
 

@@ -26,8 +26,8 @@ pub(crate) const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
 fn start(settings: &Settings) -> (Slapd, String) {
     let slapd = Slapd::start(settings);
     slapd.add_user("alice", "right");
-    let reader = slapd.add_user("reader", PASSWORD);
-    (slapd, reader)
+    let service_account = slapd.add_user("reader", PASSWORD);
+    (slapd, service_account)
 }
 
 fn options(words: &[&str]) -> Vec<String> {
@@ -44,11 +44,11 @@ fn binds(slapd: &Slapd) -> usize {
 
 #[test]
 fn init_writes_private_files_and_a_ttl_that_outlasts_the_observation_window() {
-    let (slapd, reader) = start(&Settings::default());
+    let (slapd, service_account) = start(&Settings::default());
     front::replace(&mut slapd.admin(), POLICY, &[("pwdFailureCountInterval", "1200")]);
     let init = Init::default();
     let writes = [" MOD ", " ADD ", " DEL "].map(|operation| slapd.logged(operation));
-    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&service_account, PASSWORD)].concat());
     assert_eq!([" MOD ", " ADD ", " DEL "].map(|operation| slapd.logged(operation)), writes);
     for fact in ["OpenLDAP", "dc=example,dc=org", "after 3 failures within 20 minutes", "causes one failed login"] {
         assert!(report.contains(fact), "{fact}: {report}");
@@ -58,7 +58,7 @@ fn init_writes_private_files_and_a_ttl_that_outlasts_the_observation_window() {
         assert_eq!(fs::metadata(init.folder.join(secret)).unwrap().permissions().mode() & 0o777, 0o600, "{secret}");
     }
     let written = yaml(&init, "bindproxy.yaml");
-    assert_eq!(written["directory"], json!({"bindDN": reader, "passwordFile": "directory.password"}));
+    assert_eq!(written["directory"], json!({"bindDN": service_account, "passwordFile": "directory.password"}));
     assert_eq!(
         written["cache"],
         json!({"mode": "Enforce", "ttlSeconds": 1500, "keyFile": "hash.key", "stateFile": "bindproxy.state"})
@@ -113,7 +113,7 @@ fn a_client_that_trusts_the_named_file_accepts_the_self_signed_certificate() {
 fn adding_the_printed_access_rule_is_enough_to_read_accounts() {
     let closed = Settings { access: vec!["to * by self read by * auth".to_owned()], ..Settings::default() };
     let with_root = |rules: Vec<String>| Settings { access: rules, global: "access to * by * read", ..closed.clone() };
-    let (mut slapd, reader) = start(&with_root(closed.access.clone()));
+    let (mut slapd, service_account) = start(&with_root(closed.access.clone()));
 
     let anonymous = Init::default();
     let report = anonymous.succeed(&server(&slapd.ldaps()));
@@ -121,7 +121,7 @@ fn adding_the_printed_access_rule_is_enough_to_read_accounts() {
     assert!(yaml(&anonymous, "bindproxy.yaml")["directory"].is_null());
 
     let init = Init::default();
-    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&service_account, PASSWORD)].concat());
     assert!(report.contains("Only the negative cache works until") && !report.contains("one failed login"), "{report}");
     let rule = report.lines().find_map(|line| line.find("to attrs=").map(|start| &line[start..])).expect(&report);
     slapd.reconfigure(&with_root([vec![rule.to_owned()], closed.access.clone()].concat()));
@@ -131,9 +131,10 @@ fn adding_the_printed_access_rule_is_enough_to_read_accounts() {
 
 #[test]
 fn a_directory_that_does_not_show_its_kind_gets_a_cache_only_configuration() {
-    let (slapd, reader) = start(&Settings { global: "access to dn.base=\"\" by * none", ..Settings::default() });
+    let (slapd, service_account) =
+        start(&Settings { global: "access to dn.base=\"\" by * none", ..Settings::default() });
     let init = Init::default();
-    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&service_account, PASSWORD)].concat());
     assert!(report.contains("cache-only configuration") && report.contains("can still lock an account"), "{report}");
     assert!(!init.files().contains(&"directory.password".to_owned()));
     let _proxy = init.start(&report);
@@ -142,13 +143,13 @@ fn a_directory_that_does_not_show_its_kind_gets_a_cache_only_configuration() {
 
 #[test]
 fn no_password_is_sent_until_every_server_is_trusted() {
-    let (trusted, reader) = start(&Settings::default());
+    let (trusted, service_account) = start(&Settings::default());
     let (mut self_signed, _) = start(&Settings::default());
     with_certificate(&mut self_signed, SELF_SIGNED);
     let init = Init::default();
     let before = [binds(&trusted), binds(&self_signed)];
     let arguments =
-        [server(&trusted.ldaps()), vec![self_signed.ldaps().url()], init.account(&reader, PASSWORD)].concat();
+        [server(&trusted.ldaps()), vec![self_signed.ldaps().url()], init.account(&service_account, PASSWORD)].concat();
 
     let certificate = self_signed.authority().ca_file.with_file_name("server.crt");
     let printed = process::run(
@@ -212,11 +213,11 @@ fn a_certificate_without_a_usable_name_gets_advice_that_works() {
 
 #[test]
 fn cleartext_requires_an_explicit_option() {
-    let (mut slapd, reader) = start(&Settings::default());
+    let (mut slapd, service_account) = start(&Settings::default());
     let init = Init::default();
-    let arguments = [vec![slapd.endpoint().url()], init.account(&reader, PASSWORD)].concat();
+    let arguments = [vec![slapd.endpoint().url()], init.account(&service_account, PASSWORD)].concat();
     init.fail(FAULT, &arguments);
-    assert_eq!(slapd.binds(&reader), 0);
+    assert_eq!(slapd.binds(&service_account), 0);
 
     let cleartext = [arguments, options(&["--insecure-allow-cleartext"])].concat();
     slapd.reconfigure(&Settings { global: "security simple_bind=128", ..Settings::default() });
@@ -240,23 +241,23 @@ fn an_incorrect_password_costs_one_failed_bind_with_several_servers() {
 
 #[test]
 fn existing_files_are_never_overwritten() {
-    let (slapd, reader) = start(&Settings::default());
+    let (slapd, service_account) = start(&Settings::default());
     for name in
         ["bindproxy.yaml", "hash.key", "admin.token", "bindproxy.state", "directory.password", "directory-ca.crt"]
     {
         let init = Init::default();
         init.folder.write(name, "mine");
-        let error = init.fail(BAD_INPUT, &[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+        let error = init.fail(BAD_INPUT, &[server(&slapd.ldaps()), init.account(&service_account, PASSWORD)].concat());
         assert!(error.contains(&format!("{name} already exists")) && init.read(name) == "mine", "{error}");
     }
     let init = Init::default();
     symlink(init.inputs.join("elsewhere"), init.folder.join("hash.key")).unwrap();
     init.fail(BAD_INPUT, &server(&slapd.ldaps()));
-    assert_eq!(slapd.binds(&reader), 0);
+    assert_eq!(slapd.binds(&service_account), 0);
 
     let init = Init::default();
     init.folder.write("directory.password", format!("{PASSWORD}\r\n"));
-    let account = [format!("--bind-dn={reader}"), "--password-file=directory.password".to_owned()];
+    let account = [format!("--bind-dn={service_account}"), "--password-file=directory.password".to_owned()];
     init.succeed(&[server(&slapd.ldaps()), account.to_vec()].concat());
     assert_eq!(init.read("directory.password"), format!("{PASSWORD}\r\n"), "the user's own file is used in place");
 }
@@ -316,10 +317,10 @@ fn text_from_the_directory_cannot_inject_yaml_into_the_configuration() {
 #[test]
 fn for_kubernetes_init_writes_a_manifest_without_the_password_and_quotes_the_commands() {
     let slapd = Slapd::start(&Settings::default());
-    let reader = slapd.add_user("o'brien $(id) `id`", PASSWORD);
+    let service_account = slapd.add_user("o'brien $(id) `id`", PASSWORD);
     let init = Init::default();
     let more = options(&["--kubernetes=corp", "--output=a,b=c"]);
-    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD), more].concat());
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&service_account, PASSWORD), more].concat());
     assert!(!init.read("a,b=c/corp.yaml").contains(PASSWORD) && !report.contains(PASSWORD));
     let spec = &yaml(&init, "a,b=c/corp.yaml")["spec"];
     assert_eq!(spec["directory"], json!({"credentialsSecretRef": {"name": "corp-reader"}}));
@@ -327,7 +328,7 @@ fn for_kubernetes_init_writes_a_manifest_without_the_password_and_quotes_the_com
     let commands: Vec<&str> = report.lines().filter(|line| line.starts_with("  kubectl ")).collect();
     let script = format!("kubectl() {{ printf '[%s]' \"$@\"; cat; }}\n{}", commands.join("\n"));
     let words = process::run(Command::new("sh").current_dir(init.folder.path()).arg("-ec").arg(script));
-    assert!(words.contains(&format!("[--from-literal=username={reader}]")), "{words}");
+    assert!(words.contains(&format!("[--from-literal=username={service_account}]")), "{words}");
     assert!(words.contains("[--from-file=ca.crt=/dev/stdin]-----BEGIN CERTIFICATE-----"), "{words}");
     assert!(words.contains("[apply][--filename=a,b=c/corp.yaml]"), "{words}");
 }
@@ -335,13 +336,17 @@ fn for_kubernetes_init_writes_a_manifest_without_the_password_and_quotes_the_com
 /// `script` gives the command a terminal, and copies what the terminal shows.
 #[test]
 fn a_terminal_prompts_for_the_password_without_echo() {
-    let (slapd, reader) = start(&Settings::default());
+    let (slapd, service_account) = start(&Settings::default());
     let init = Init::default();
     let keyboard = init.inputs.join("keyboard");
     process::run(Command::new("mkfifo").arg(&keyboard));
     let mut typing = fs::File::options().read(true).write(true).open(&keyboard).unwrap();
     let device = init.inputs.join("device");
-    let line = format!("tty >{device:?}; {:?} init {} --bind-dn {reader}", binary(), server(&slapd.ldaps()).join(" "));
+    let line = format!(
+        "tty >{device:?}; {:?} init {} --bind-dn {service_account}",
+        binary(),
+        server(&slapd.ldaps()).join(" ")
+    );
     let mut command = Command::new("sh");
     command
         .current_dir(init.folder.path())
@@ -441,10 +446,14 @@ fn the_printed_access_rule_works_for_a_dn_with_an_escaped_comma() {
     let closed = "to * by self read by * auth".to_owned();
     let with_rules = |access| Settings { access, global: "access to * by * read", ..Settings::default() };
     let (mut slapd, _) = start(&with_rules(vec![closed.clone()]));
-    let reader = format!(r"cn=Proxy\, Inc. (LDAP),{PEOPLE}");
-    front::add(&mut slapd.admin(), &reader, &[("objectClass", "person"), ("sn", "proxy"), ("userPassword", PASSWORD)]);
+    let service_account = format!(r"cn=Proxy\, Inc. (LDAP),{PEOPLE}");
+    front::add(
+        &mut slapd.admin(),
+        &service_account,
+        &[("objectClass", "person"), ("sn", "proxy"), ("userPassword", PASSWORD)],
+    );
     let init = Init::default();
-    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&reader, PASSWORD)].concat());
+    let report = init.succeed(&[server(&slapd.ldaps()), init.account(&service_account, PASSWORD)].concat());
     let rule = report.lines().find_map(|line| line.find("to attrs=").map(|start| &line[start..])).expect(&report);
     assert!(!rule.contains('\\'), "olcAccess and slapd.conf treat backslashes differently: {rule}");
     slapd.reconfigure(&with_rules(vec![rule.to_owned(), closed]));

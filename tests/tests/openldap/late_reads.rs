@@ -10,7 +10,7 @@ use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::slapd::{SUFFIX, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::stopped_source_reports::{MAIL, bind, directory, explain};
+use crate::blocked_source_reports::{MAIL, bind, directory, explain};
 
 /// Never answers the first searches that match.
 struct Silence {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bindproxy::server::state_file::format;
 use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
 use bindproxy_core::time::Tick;
-use bindproxy_tests::guessing::{self, GUESSER, OWNER, RIGHT, Site, login_from};
+use bindproxy_tests::guessing::{self, ATTACKER, RIGHT, Site, USER, login_from};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::reading::ask;
@@ -70,7 +70,7 @@ fn only_deleting_the_file_removes_a_hash_and_after_a_rotation_it_needs_the_old_k
     assert!(host.reveals(&leaver, old, *old), "after the account was deleted, and a flush");
 
     let proxy = guessing::start(&host.with_keys("new", Some("old")));
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &stayer, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &stayer, RIGHT), 0);
     proxy.reconfigure(&host.with_keys("new", None));
     stop(proxy);
     assert!(host.reveals(&stayer, new, *new) && !host.reveals(&leaver, new, *new), "with the new key alone");
@@ -78,7 +78,7 @@ fn only_deleting_the_file_removes_a_hash_and_after_a_rotation_it_needs_the_old_k
 
     std::fs::remove_file(host.files.join("failures")).unwrap();
     let proxy = guessing::start(&host.with_keys("new", None));
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &stayer, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &stayer, RIGHT), 0);
     stop(proxy);
     assert!(host.reveals(&stayer, new, *new) && !host.reveals(&leaver, new, *old), "after the file was deleted");
 }
@@ -107,7 +107,7 @@ fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
     let good = |proxy: &Proxy| ["away", "present"].map(|user| ask(proxy, user).1["knownGood"] == true);
     proxy.reconfigure(&host.with_keys("new", Some("old")));
     assert_eq!(good(&proxy), [true, true], "during the rotation");
-    assert_eq!(login_from(OWNER, &front, &present, RIGHT), 0);
+    assert_eq!(login_from(USER, &front, &present, RIGHT), 0);
     proxy.reconfigure(&host.with_keys("new", None));
     assert_eq!(good(&proxy), [false, true], "after it");
     stop(proxy);
@@ -117,15 +117,15 @@ fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
     assert_eq!(good(&proxy), [false, true], "after a restart");
     // At four of five failures, only a known-good password is forwarded.
     for dn in [&away, &present] {
-        assert_eq!(login_from(GUESSER, &front, dn, "a guess at the proxy"), 49);
+        assert_eq!(login_from(ATTACKER, &front, dn, "a guess at the proxy"), 49);
         guessing::guess(&host.site.slapd.endpoint(), dn, 0..3);
     }
     let promises = |user| ask(&proxy, user).1["sentence"].as_str().unwrap().contains("last login");
     assert_eq!(["away", "present"].map(promises), [false, true]);
-    assert_eq!([&away, &present].map(|dn| login_from(OWNER, &front, dn, RIGHT)), [49, 0]);
+    assert_eq!([&away, &present].map(|dn| login_from(USER, &front, dn, RIGHT)), [49, 0]);
 
     // A spelling that `explain` cannot derive from the entry.
     let other = host.site.add_account("other").replace("uid=", "userid=");
-    assert_eq!(login_from(OWNER, &front, &other, RIGHT), 0);
+    assert_eq!(login_from(USER, &front, &other, RIGHT), 0);
     assert_eq!(ask(&proxy, "other").1["knownGood"], true);
 }

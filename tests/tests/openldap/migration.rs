@@ -237,8 +237,8 @@ impl Move {
     }
 
     fn configuration(files: &Scratch, server: &Endpoint) -> Configuration {
-        let reader = format!("bindDN: '{}', passwordFile: {:?}", Slapd::dn("reader"), files.join("password"));
-        in_front_of(server).section("directory", &reader).section("softLockout", "reserve: 1")
+        let service_account = format!("bindDN: '{}', passwordFile: {:?}", Slapd::dn("reader"), files.join("password"));
+        in_front_of(server).section("directory", &service_account).section("softLockout", "reserve: 1")
     }
 
     /// Returns the service account's failures on the old and the new server.
@@ -429,7 +429,7 @@ impl Notifications {
     }
 }
 
-fn is_held_back(proxy: &Proxy) -> bool {
+fn is_throttled(proxy: &Proxy) -> bool {
     proxy.get("/readyz?requireDirectory=true").is_some_and(|(_, text)| text.starts_with("held back"))
 }
 
@@ -453,7 +453,7 @@ fn systemd_gets_the_cause_instead_of_readiness_while_only_other_members_reach_th
     slapd.stop();
     working.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "directory")], 0.0);
     std::thread::sleep(NOTICED);
-    assert!(is_held_back(&faulty), "an outage does not admit a member that was shown to be faulty");
+    assert!(is_throttled(&faulty), "an outage does not admit a member that was shown to be faulty");
 
     slapd.start_again();
     apply(&faulty, &member(&slapd.endpoint()));
@@ -472,7 +472,7 @@ fn a_member_that_starts_early_in_an_outage_becomes_ready_when_the_others_report_
     slapd.stop();
     let systemd = Notifications::at(&files.join("notify"));
     let late = slow_to_notice.member(&cluster.member(1), "").variable("NOTIFY_SOCKET", &files.join("notify")).start();
-    wait::until_true("the first verdict", PATIENCE, || is_held_back(&late));
+    wait::until_true("the first verdict", PATIENCE, || is_throttled(&late));
     while systemd.next() != "READY=1" {}
-    assert!(!is_held_back(&late));
+    assert!(!is_throttled(&late));
 }

@@ -13,8 +13,8 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, process};
 use serde_json::{Value, json};
 
+use crate::blocked_source_reports::{MAIL, RIGHT, bind, directory, explain, guess, protecting};
 use crate::elsewhere::two_members;
-use crate::stopped_source_reports::{MAIL, RIGHT, bind, directory, explain, guess, protecting};
 
 fn get(proxy: &Proxy, route: &str) -> Value {
     serde_json::from_str(&proxy.get(&format!("/api/v1/{route}")).unwrap().1).unwrap()
@@ -34,12 +34,12 @@ fn every_member_lists_a_block_and_shows_that_the_guesses_continue() {
     assert_eq!(locked["accounts"], json!([]));
     assert!(locked["stopped"][0]["sentence"].to_string().contains("Alice Moreau cannot log in through Mail server"));
 
-    let guesser = || explain(&other)["devices"][0].take();
+    let attacker = || explain(&other)["devices"][0].take();
     let age = |device: &Value, field: &str| device[field].as_u64().unwrap();
-    let before = wait::until("a pause", PATIENCE, || Some(guesser()).filter(|it| age(it, "lastSeenSecondsAgo") >= 3));
+    let before = wait::until("a pause", PATIENCE, || Some(attacker()).filter(|it| age(it, "lastSeenSecondsAgo") >= 3));
     assert_eq!(bind(&other, MAIL, RIGHT), 49);
     let span = |device: &Value| age(device, "firstSeenSecondsAgo") - age(device, "lastSeenSecondsAgo");
-    let after = guesser();
+    let after = attacker();
     assert!(span(&after) >= span(&before) + 2, "{before} {after}");
     assert_eq!(after["suppressed"], before["suppressed"], "a stopped bind is in no sum");
 
@@ -64,12 +64,12 @@ fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
 fn the_printed_access_rule_is_enough_to_find_people_and_let_them_sign_in() {
     let closed = "to * by anonymous auth by * none".to_owned();
     let mut slapd = Slapd::start(&Settings { access: vec![closed.clone()], ..Settings::default() });
-    let reader = slapd.add_user("reader", RIGHT);
+    let service_account = slapd.add_user("reader", RIGHT);
     let alice = slapd.add_user_with("alice", RIGHT, &[("displayName", "Alice Moreau")]);
     slapd.add_user_with("dave", RIGHT, &[("title", "help desk")]);
     let page = ports::free_address();
     let fields = format!("address: '{page}', login: {{viewers: '(title=help desk)'}}");
-    let mut reading = Reading::with(&slapd, &reader, RIGHT, &[("statusPage", &fields)]);
+    let mut reading = Reading::with(&slapd, &service_account, RIGHT, &[("statusPage", &fields)]);
     let (_, output) = check(&reading.proxy);
     let rule = output.split_once("(olcAccess): ").unwrap().1.lines().next().unwrap();
 
@@ -88,9 +88,9 @@ fn the_printed_access_rule_is_enough_to_find_people_and_let_them_sign_in() {
 fn status_warns_while_accounts_cannot_be_read() {
     let closed = vec!["to * by anonymous auth by * none".to_owned()];
     let slapd = Slapd::start(&Settings { access: closed, ..Settings::default() });
-    let reader = slapd.add_user("reader", RIGHT);
+    let service_account = slapd.add_user("reader", RIGHT);
     for (password, remedy) in [("wrong", "the contents of directory.passwordFile"), (RIGHT, "(olcAccess): to attrs=")] {
-        let reading = Reading::start(&slapd, &reader, password);
+        let reading = Reading::start(&slapd, &service_account, password);
         assert_ne!(reading.access()["reason"], "Readable");
         let warnings = get(&reading.proxy, "status")["warnings"].to_string();
         assert!(warnings.contains(remedy), "{warnings}");

@@ -65,8 +65,8 @@ fn each_mistake_is_reported_with_its_fix() {
     let mut slapd = Slapd::start(&Settings { names: vec!["ldap.corp.example".into()], ..Settings::default() });
     let ca = slapd.authority().ca_file.clone();
     let ca = ca.display();
-    let stranger = Scratch::new("stranger");
-    let other = Authority::new(stranger.path()).ca_file;
+    let foreign = Scratch::new("stranger");
+    let other = Authority::new(foreign.path()).ca_file;
     let (plain, secure) = (slapd.endpoint().socket_address().port(), slapd.ldaps().socket_address().port());
     let tls = |port: u16, fields: &str| format!("host: localhost, port: {port}, tls: {{{fields}}}");
 

@@ -102,11 +102,11 @@ fn a_password_that_must_be_changed_reaches_the_directory_every_time() {
     slapd.modify(&dn, &[(Change::Replace, "pwdReset", &[b"TRUE"])]);
     never_from_the_cache(slapd, &proxy.endpoint(), &dn, "right", 0);
     cached(slapd, &proxy.endpoint(), &dn, "wrong");
-    let mut owner = proxy.endpoint().connect();
+    let mut user = proxy.endpoint().connect();
     let policy = request::control(PASSWORD_POLICY, false, None);
-    let answer = owner.ask_with(&request::bind(&dn, "right"), &[policy]);
+    let answer = user.ask_with(&request::bind(&dn, "right"), &[policy]);
     assert_eq!(answer.control(PASSWORD_POLICY), Some(vec![0x30, 3, 0x81, 1, 2]), "changeAfterReset: {answer:?}");
-    assert_eq!(owner.ask(&request::password_modify(None, Some("right"), "next")).code(), 0);
+    assert_eq!(user.ask(&request::password_modify(None, Some("right"), "next")).code(), 0);
     assert_eq!(login(&proxy.endpoint(), &dn, "next"), 0);
 }
 

@@ -48,9 +48,9 @@ fn a_rejected_password_change_clears_no_cached_failure() {
     let front = proxy.endpoint();
     let dn = too_early(slapd, &front, "refused");
     let other = slapd.add_user("refused-other", "other");
-    let mut stranger = front.connect();
-    assert_eq!(stranger.bind(&other, "other"), 0);
-    let answer = stranger.ask(&request::modify(&dn, &[(Change::Replace, "userPassword", &[b"new-password"])]));
+    let mut other_user = front.connect();
+    assert_eq!(other_user.bind(&other, "other"), 0);
+    let answer = other_user.ask(&request::modify(&dn, &[(Change::Replace, "userPassword", &[b"new-password"])]));
     assert_eq!(answer.code(), 50, "{answer:?}");
     let before = slapd.binds(&dn);
     assert_eq!(login(&front, &dn, "new-password"), 49);

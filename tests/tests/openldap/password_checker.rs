@@ -9,7 +9,7 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-const DISTRUSTED: &str = "bindproxy_upstream_distrusted";
+const SUSPECT: &str = "bindproxy_upstream_distrusted";
 
 /// Accounts do not lock, because with `{SASL}` that is the job of the password backend.
 const NO_LOCKOUT: &str = "dn: cn=none,ou=policies,dc=example,dc=org
@@ -35,8 +35,8 @@ fn set_password(slapd: &Slapd, dn: &str, value: &str) {
     slapd.modify(dn, &[(Change::Replace, "userPassword", &[value.as_bytes()])]);
 }
 
-fn distrusted(proxy: &Proxy) -> bool {
-    proxy.metric(DISTRUSTED, &[("upstream", "directory")]) == 1.0
+fn suspect(proxy: &Proxy) -> bool {
+    proxy.metric(SUSPECT, &[("upstream", "directory")]) == 1.0
 }
 
 /// A site with six users, and a service whose password slapd stores itself.
@@ -57,7 +57,7 @@ fn no_user_is_rejected_after_an_outage_of_the_password_backend() {
         assert!(users.iter().all(|dn| login(&front, dn, "right") == 49));
         users.iter().zip(&before).all(|(dn, before)| asked(dn) >= before + 2)
     });
-    assert!(distrusted(&proxy));
+    assert!(suspect(&proxy));
     assert!(proxy.log().contains("is rejecting the known-good passwords"), "{}", proxy.log());
 
     for dn in &users {
@@ -67,7 +67,7 @@ fn no_user_is_rejected_after_an_outage_of_the_password_backend() {
         let refused = users.iter().filter(|dn| login(&front, dn, if **dn == users[0] { "next" } else { "right" }) != 0);
         refused.count() == 0
     });
-    assert!(!distrusted(&proxy));
+    assert!(!suspect(&proxy));
     assert!(proxy.log().contains("accepts passwords again"), "{}", proxy.log());
 }
 
@@ -81,11 +81,11 @@ fn many_password_changes_in_one_day_are_not_mistaken_for_an_outage() {
         set_password(&slapd, dn, "new");
         assert_eq!(login(&front, dn, "right"), 49);
     }
-    assert!(!distrusted(&proxy));
+    assert!(!suspect(&proxy));
     for dn in others {
         assert_eq!(login(&front, dn, "right"), 0);
     }
-    assert!(!distrusted(&proxy));
+    assert!(!suspect(&proxy));
 }
 
 /// Applications that store what the user typed send the same one-time code again.

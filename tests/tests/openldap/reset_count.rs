@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use bindproxy_tests::guessing::{OWNER, RIGHT, Site, guess, login_from, start};
+use bindproxy_tests::guessing::{RIGHT, Site, USER, guess, login_from, start};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings};
 use bindproxy_tests::{process, reading};
@@ -13,7 +13,7 @@ fn the_advised_command_resets_the_count_and_lets_the_user_in() {
     let proxy = start(&site.soft_lockout(""));
     let dn = site.add_account("alice");
     guess(&site.slapd.endpoint(), &dn, 0..4);
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 49);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 49);
 
     let explained = reading::ask(&proxy, &dn).1.to_string();
     let (_, advice) = explained.split_once("delete the account's ").expect(&explained);
@@ -32,5 +32,5 @@ fn the_advised_command_resets_the_count_and_lets_the_user_in() {
     );
     assert!(status.success(), "{output}");
     assert_eq!(site.slapd.failures(&dn), 0);
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
 }

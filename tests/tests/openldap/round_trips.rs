@@ -15,10 +15,10 @@ use bindproxy_tests::wait::{self, PATIENCE};
 const REST: Duration = Duration::from_millis(2_200);
 
 fn slapd() -> Slapd {
-    slapd_with_reader(&Settings::default(), "reader-password")
+    slapd_with_service_account(&Settings::default(), "reader-password")
 }
 
-fn slapd_with_reader(settings: &Settings, stored_password: &str) -> Slapd {
+fn slapd_with_service_account(settings: &Settings, stored_password: &str) -> Slapd {
     let slapd = Slapd::start(settings);
     slapd.add_user("reader", stored_password);
     // OpenLDAP shows that password changes and failures are readable only after there has been one.
@@ -238,7 +238,7 @@ mod slow {
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn no_client_waits_for_the_service_accounts_login_at_a_near_server_with_a_slow_hash() {
-        let slapd = slapd_with_reader(&Settings::default(), SLOW_HASH);
+        let slapd = slapd_with_service_account(&Settings::default(), SLOW_HASH);
         let [first, second, new, mistyping] = ["a", "b", "c", "d"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address());
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()).keep_read_limit());
@@ -263,13 +263,13 @@ mod slow {
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_short_idle_timeout_does_not_make_an_idle_proxy_repeat_its_logins() {
         const WORKERS: usize = 16;
-        let slapd = slapd_with_reader(&Settings::default(), SLOW_HASH);
-        let reader = Slapd::dn("reader");
+        let slapd = slapd_with_service_account(&Settings::default(), SLOW_HASH);
+        let service_account = Slapd::dn("reader");
         let configuration = Configuration::in_front_of(&slapd.endpoint())
             .section("softLockout", "")
             .section("upstreamPolicy", "idleTimeoutSeconds: 5, healthCheck: {enabled: false}")
             .argument(&format!("--workers={WORKERS}"));
-        let reading = Reading::configured(configuration.keep_read_limit(), &reader, "reader-password");
+        let reading = Reading::configured(configuration.keep_read_limit(), &service_account, "reader-password");
         reading.safety();
         for user in ["a", "b", "c"] {
             assert_eq!(login(&reading.proxy.endpoint(), &slapd.add_user(user, "right"), "right"), SUCCESS);
@@ -277,10 +277,10 @@ mod slow {
         let idle = || reading.proxy.metric("bindproxy_upstream_connections", &[("state", "idle")]);
         wait::until_true("the spare connections", 2 * PATIENCE, || idle() >= WORKERS as f64);
 
-        let before = slapd.binds(&reader);
+        let before = slapd.binds(&service_account);
         // Three idle timeouts, each of which would replace all spare connections.
         sleep(Duration::from_secs(18));
-        let logins = slapd.binds(&reader) - before;
+        let logins = slapd.binds(&service_account) - before;
         assert!(logins < WORKERS, "{logins} logins");
         wait::until_true("one spare connection per worker", PATIENCE, || idle() == WORKERS as f64);
     }
@@ -291,24 +291,24 @@ mod slow {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let configuration = Configuration::in_front_of(&network.endpoint()).section("softLockout", "");
-        let reader = Slapd::dn("reader");
-        let reading = Reading::configured(configuration.argument("--workers=64"), &reader, "reader-password");
+        let service_account = Slapd::dn("reader");
+        let reading = Reading::configured(configuration.argument("--workers=64"), &service_account, "reader-password");
         let idle = || reading.proxy.metric("bindproxy_upstream_connections", &[("state", "idle")]);
         wait::until_true("the spare connections", 2 * PATIENCE, || idle() >= 32.0);
         // Within a second of a success, the logins could go without the lease.
         checks(&slapd, 2);
         assert_eq!(idle(), 32.0);
 
-        slapd.modify(&reader, &[(Change::Replace, "userPassword", &[b"changed"])]);
+        slapd.modify(&service_account, &[(Change::Replace, "userPassword", &[b"changed"])]);
         let accounts: Vec<_> = (0..40).map(|user| slapd.add_user(&format!("rush-{user}"), "right")).collect();
         std::thread::scope(|scope| {
             for dn in &accounts {
                 scope.spawn(|| assert_eq!(login(&reading.proxy.endpoint(), dn, "right"), 0));
             }
         });
-        wait::until_true("a login of the service account", PATIENCE, || slapd.failures(&reader) > 0);
+        wait::until_true("a login of the service account", PATIENCE, || slapd.failures(&service_account) > 0);
         checks(&slapd, 1);
-        assert_eq!(slapd.failures(&reader), 1);
+        assert_eq!(slapd.failures(&service_account), 1);
     }
 
     #[test]
@@ -332,15 +332,15 @@ mod slow {
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn an_old_password_fails_once_under_two_names_although_its_login_read_no_account() {
-        let reader = Slapd::dn("reader");
-        let hidden = format!("to filter=(description=hidden) by dn.exact={reader} none by * break");
+        let service_account = Slapd::dn("reader");
+        let hidden = format!("to filter=(description=hidden) by dn.exact={service_account} none by * break");
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
         // The read after the failure needs a login, so that the second name has time to overtake it.
-        let slapd = slapd_with_reader(&settings, SLOW_HASH);
+        let slapd = slapd_with_service_account(&settings, SLOW_HASH);
         let dn = slapd.add_user_with("unread", "old", &[("description", "hidden")]);
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let configuration = Configuration::in_front_of(&network.endpoint()).argument("--workers=1");
-        let reading = Reading::configured(configuration, &reader, "reader-password");
+        let reading = Reading::configured(configuration, &service_account, "reader-password");
         reading.safety();
         let front = reading.proxy.endpoint();
         assert_eq!(login(&front, &dn, "old"), 0);

@@ -27,16 +27,16 @@ fn no_client_gets_a_cached_answer_that_was_read_with_another_identity() {
     let proxy = caching(&slapd, EVERYTHING);
     let other = slapd.add_user("other", "right");
     for (number, order) in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]].iter().enumerate() {
-        let owner = slapd.add_user_with(&format!("owner-{number}"), "right", &[("mobile", "123")]);
-        let logins = [(&*owner, "right"), (&*other, "right"), ("", "")];
+        let user = slapd.add_user_with(&format!("owner-{number}"), "right", &[("mobile", "123")]);
+        let logins = [(&*user, "right"), (&*other, "right"), ("", "")];
         let mut client = proxy.endpoint().connect();
         for who in order.repeat(2) {
             assert_eq!(client.bind(logins[who].0, logins[who].1), 0);
-            assert_eq!(client.values(&owner, "mobile").len(), usize::from(who == 0), "{who} of {order:?}");
+            assert_eq!(client.values(&user, "mobile").len(), usize::from(who == 0), "{who} of {order:?}");
         }
-        assert_eq!(slapd.logged(&format!(" SRCH base=\"{owner}\"")), 3);
-        assert_eq!((client.bind(&owner, "right"), client.bind(&owner, "wrong")), (0, 49));
-        assert!(client.values(&owner, "mobile").is_empty());
+        assert_eq!(slapd.logged(&format!(" SRCH base=\"{user}\"")), 3);
+        assert_eq!((client.bind(&user, "right"), client.bind(&user, "wrong")), (0, 49));
+        assert!(client.values(&user, "mobile").is_empty());
     }
 }
 

@@ -34,7 +34,7 @@ fn saved(password: &str) -> Scratch {
     files
 }
 
-fn with_reader(settings: &Settings, password: &str) -> Slapd {
+fn with_service_account(settings: &Settings, password: &str) -> Slapd {
     let slapd = with_alice(settings);
     slapd.add_user("reader", password);
     slapd
@@ -94,9 +94,9 @@ fn a_transaction_finishes_at_a_removed_server() {
 #[test]
 fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
     let files = saved("secret");
-    let new = with_reader(&closed(), "secret");
+    let new = with_service_account(&closed(), "secret");
     for is_standby in [false, true] {
-        let mut old = with_reader(&Settings::default(), "secret");
+        let mut old = with_service_account(&Settings::default(), "secret");
         let proxy = reading(&[&old, &new][..=usize::from(is_standby)], &files).start();
         drop(logged_in(&proxy));
         await_checks(&old, 3);
@@ -110,8 +110,8 @@ fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
 #[test]
 fn a_pending_change_costs_the_cluster_one_failure_of_the_service_account() {
     let files = saved("old password");
-    let old = with_reader(&Settings::default(), "old password");
-    let new = with_reader(&closed(), "new password");
+    let old = with_service_account(&Settings::default(), "old password");
+    let new = with_service_account(&closed(), "new password");
     let cluster = Cluster::new(files.path(), "corp", 3);
     let configuration = |number, slapd| reading(&[slapd], &files).member(&cluster.member(number), "");
     let members = [0, 1, 2].map(|number| configuration(number, &old).start());
@@ -137,7 +137,7 @@ fn a_pending_change_costs_the_cluster_one_failure_of_the_service_account() {
 #[test]
 fn edits_do_not_retry_a_rejected_service_account_password() {
     let files = saved("incorrect");
-    let servers = [(); 3].map(|()| with_reader(&Settings::default(), "secret"));
+    let servers = [(); 3].map(|()| with_service_account(&Settings::default(), "secret"));
     let [first, second, third] = servers.each_ref();
     let failures = |proxy: &Proxy| -> usize {
         wait::until_true("the survey", PATIENCE, || proxy.get("/statusz").unwrap().1.contains("CredentialsRefused"));
@@ -181,12 +181,12 @@ fn health_checks_do_not_use_up_the_service_accounts_attempt_at_an_unknown_empty_
     slapd.start_again();
     await_checks(&slapd, 3);
     slapd.fill();
-    let reader = slapd.add_user("reader", "right");
+    let service_account = slapd.add_user("reader", "right");
     let name = slapd.add_user("alice", "right");
     wait::until_true("an accepted login of the service account", PATIENCE, || {
         assert_eq!(proxy.endpoint().connect().bind(&name, "right"), SUCCESS);
         bindproxy_tests::reading::explain(&proxy, &name);
-        slapd.binds(&reader) > slapd.refused_binds(&reader)
+        slapd.binds(&service_account) > slapd.refused_binds(&service_account)
     });
-    assert_eq!(slapd.refused_binds(&reader), 0);
+    assert_eq!(slapd.refused_binds(&service_account), 0);
 }

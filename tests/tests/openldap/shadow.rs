@@ -84,11 +84,11 @@ fn prevented_lockouts_are_counted() {
     let total = || report(&proxy)["total"].clone();
     wait::until_true("the policy to be known", PATIENCE, || total()["lockoutsPrevented"].is_u64());
     let front = proxy.endpoint();
-    let [owner, guessed] = ["protected", "guessed-here"].map(|user| slapd.add_user(user, "right"));
-    [&owner, &guessed].iter().for_each(|dn| assert_eq!(login(&front, dn, "right"), 0));
-    (0..10).for_each(|_| assert_eq!(login(&front, &owner, "old"), 49));
+    let [protected, guessed] = ["protected", "guessed-here"].map(|user| slapd.add_user(user, "right"));
+    [&protected, &guessed].iter().for_each(|dn| assert_eq!(login(&front, dn, "right"), 0));
+    (0..10).for_each(|_| assert_eq!(login(&front, &protected, "old"), 49));
     ["a", "b", "c", "c", "c"].iter().for_each(|guess| assert_eq!(login(&front, &guessed, guess), 49));
-    assert_eq!([&owner, &guessed].map(|dn| slapd.locked(dn)), [false, true]);
+    assert_eq!([&protected, &guessed].map(|dn| slapd.locked(dn)), [false, true]);
     assert_eq!(total(), json!({"refused": 9 + 2, "forwarded": 1 + 3, "lockoutsPrevented": 1}));
     assert_eq!(proxy.metric("bindproxy_lockouts_prevented_total", &[]), 1.0);
 }

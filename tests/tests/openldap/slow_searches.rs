@@ -13,8 +13,8 @@ use bindproxy_tests::request;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 
+use crate::blocked_source_reports::directory;
 use crate::every_directory::pasted_names::run;
-use crate::stopped_source_reports::directory;
 
 const TIME_LIMIT_EXCEEDED: [u8; 9] = [0x65, 7, 10, 1, 3, 4, 0, 4, 0];
 

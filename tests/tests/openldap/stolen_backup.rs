@@ -8,7 +8,7 @@ use bindproxy::server::state_file::format;
 use bindproxy_core::store::record::{EventKind, RecordKey};
 use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
 use bindproxy_core::time::Tick;
-use bindproxy_tests::guessing::{self, GUESSER, OWNER, RIGHT, Site, login_from};
+use bindproxy_tests::guessing::{self, ATTACKER, RIGHT, Site, USER, login_from};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::reading::ask;
@@ -73,7 +73,7 @@ impl Host {
             Fact::Account(it) => match it.event.kind {
                 EventKind::Succeeded { password, .. } => is_its_tag(it.record_key, password),
                 EventKind::Failed(failed) => is_its_tag(it.record_key, failed.presented.password),
-                EventKind::HeldBack { presented, .. } => is_its_tag(it.record_key, presented.password),
+                EventKind::Throttled { presented, .. } => is_its_tag(it.record_key, presented.password),
                 EventKind::Guesses(count) => is_its_tag(it.record_key, count.last_password),
                 _ => false,
             },
@@ -100,7 +100,7 @@ fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
 
     let throttled = site.add_account("throttled");
     guessing::guess(&front, &throttled, 0..3);
-    assert_eq!(login_from(GUESSER, &front, &throttled, RIGHT), INVALID_CREDENTIALS);
+    assert_eq!(login_from(ATTACKER, &front, &throttled, RIGHT), INVALID_CREDENTIALS);
 
     let early = site.add_known_account("early", &front);
     let other_name = early.replace("uid=", "userid=");
@@ -108,7 +108,7 @@ fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
         assert_eq!([(); 4].map(|()| login(&front, name, "next")), [INVALID_CREDENTIALS; 4]);
     }
     site.slapd.modify(&early, &[(Change::Replace, "userPassword", &[b"next"])]);
-    wait::until_true("the new password", PATIENCE, || login_from(OWNER, &front, &early, "next") == SUCCESS);
+    wait::until_true("the new password", PATIENCE, || login_from(USER, &front, &early, "next") == SUCCESS);
 
     // The phone comes last, so the write that has its password has everything else too.
     assert_eq!([(); 3].map(|()| login(&front, &plain, "phone")), [INVALID_CREDENTIALS; 3]);
@@ -149,7 +149,7 @@ fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
     let proxy = host.proxy();
     assert_eq!(login(&proxy.endpoint(), &alice, "phone"), INVALID_CREDENTIALS);
     assert_eq!((site.slapd.failures(&alice), is_known_good(&proxy, "alice")), (2, false));
-    guessing::assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &attacked);
+    guessing::assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &attacked);
 }
 
 #[test]

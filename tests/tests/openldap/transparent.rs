@@ -182,7 +182,7 @@ fn changes_pass_unchanged() {
     let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = format!("cn=subject,{SCRATCH}");
-    let owner = slapd.add_user("changes", "right");
+    let user = slapd.add_user("changes", "right");
     let scenes: Vec<Scene<'_>> = vec![
         (
             "the life of an entry",
@@ -244,13 +244,13 @@ fn changes_pass_unchanged() {
         (
             "password modify",
             Box::new(|connection| {
-                assert_eq!(connection.bind(&owner, "right"), 0);
+                assert_eq!(connection.bind(&user, "right"), 0);
                 let steps = [
                     request::password_modify(None, Some("wrong"), "next"),
                     request::password_modify(None, Some("right"), "next"),
-                    request::bind(&owner, "next"),
+                    request::bind(&user, "next"),
                     request::password_modify(None, Some("next"), "right"),
-                    request::bind(&owner, "right"),
+                    request::bind(&user, "right"),
                     request::password_modify(Some(ADMIN), None, "mine"),
                 ];
                 steps.iter().map(|step| connection.ask(step)).collect()

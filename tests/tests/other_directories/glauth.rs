@@ -43,13 +43,13 @@ fn a_failed_bind_does_not_inherit_the_login_of_an_earlier_client() {
     // Repeat, because not every client gets the connection of the previous one.
     for round in 0..20 {
         assert_eq!(proxy.endpoint().connect().bind(&glauth.dn(STAFF[0]), PASSWORD), 0);
-        let mut stranger = proxy.endpoint().connect();
-        assert_eq!(stranger.bind(&glauth.dn(&format!("nobody-{round}")), "guess"), 49);
+        let mut anonymous_client = proxy.endpoint().connect();
+        assert_eq!(anonymous_client.bind(&glauth.dn(&format!("nobody-{round}")), "guess"), 49);
         if round % 2 == 1 {
-            drop(stranger);
-            stranger = proxy.endpoint().connect();
+            drop(anonymous_client);
+            anonymous_client = proxy.endpoint().connect();
         }
-        assert_eq!(search(&mut stranger), INSUFFICIENT_ACCESS_RIGHTS, "round {round}");
+        assert_eq!(search(&mut anonymous_client), INSUFFICIENT_ACCESS_RIGHTS, "round {round}");
     }
 }
 

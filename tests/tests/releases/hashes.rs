@@ -10,8 +10,8 @@ use bindproxy::config;
 use bindproxy::upstream::select::affinity::{NameHash, UpstreamHash};
 use bindproxy::upstream::server::mark::CheckMark;
 use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, PasswordVersion, read};
+use bindproxy_core::cluster::coordinators::Coordinators;
 use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};
-use bindproxy_core::cluster::owners::Owners;
 use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::record::{
     EventKind, FailedAttempt, PresentedPassword, RecordKey, ServerTag, SourceTag, Validity,
@@ -87,10 +87,10 @@ pub(crate) fn answers() -> String {
     say("derived key".to_owned(), hex(&*keys(true).derived("a purpose")[0]));
     say("mark of checks".to_owned(), hex(&CheckMark::of_cluster("mail/corp", &KEY, None).root_search(1, &[""])));
     let ids = KeyIds { current: KeyId(1), previous: None };
-    let owners = Owners::new(NodeId(1), [2, 3, 1 << 40, u64::MAX].map(NodeId), ids, false);
+    let coordinators = Coordinators::new(NodeId(1), [2, 3, 1 << 40, u64::MAX].map(NodeId), ids, false);
     for name in (0..24).map(|number| format!("uid=user{number},dc=example")) {
         let lot = NameHash::of(name.as_bytes()).number_for(UpstreamHash::of("dc1"));
-        say(format!("owner and affinity of {name}"), format!("{:?} {lot}", owners.owner_of(&login(&name))));
+        say(format!("owner and affinity of {name}"), format!("{:?} {lot}", coordinators.coordinator_of(&login(&name))));
     }
     for (kind, attributes) in [
         (Kind::OpenLdap, &[("entryUUID", "a")][..]),
@@ -170,7 +170,7 @@ fn tree_of_record() -> String {
         EventKind::Named(name),
         EventKind::Succeeded { password: PasswordTag(1), version: Some(version) },
         EventKind::Failed(FailedAttempt { presented, validity, until: NOW, level: 1, spent: 2, shown_by }),
-        EventKind::HeldBack { presented, tries: 0 },
+        EventKind::Throttled { presented, tries: 0 },
         EventKind::HoldBegan { spent: 2 },
         EventKind::ChangedUnseen(version),
         EventKind::FailuresForgotten,

@@ -9,8 +9,8 @@ use bindproxy_tests::stale_device::login;
 #[test]
 fn a_cached_password_gets_data_775_like_all_others() {
     let samba = Samba::shared();
-    let [reader, dn] = ["alike-reader", "alike"].map(|user| samba.add_user(user, RIGHT));
-    let reading = Reading::start(samba, &reader, RIGHT);
+    let [service_account, dn] = ["alike-reader", "alike"].map(|user| samba.add_user(user, RIGHT));
+    let reading = Reading::start(samba, &service_account, RIGHT);
     reading.safety();
     let front = reading.proxy.endpoint();
     assert_eq!([login(&front, &dn, RIGHT), login(&front, &dn, "previous")], [0, 49]);

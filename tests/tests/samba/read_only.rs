@@ -90,7 +90,7 @@ fn without_its_hub_it_is_skipped(branch: &mut Branch) {
     for proxy in [&plain, &reading.proxy] {
         let log_in = || people.each_ref().map(|dn| login(&proxy.endpoint(), dn, RIGHT));
         assert_eq!([log_in(), log_in()], [[49; 4], [0; 4]]);
-        assert_eq!(sick(proxy), [true, false]);
+        assert_eq!(degraded(proxy), [true, false]);
         assert!(proxy.log().contains("it finds no logon server"), "{}", proxy.log());
     }
 }
@@ -115,7 +115,7 @@ fn controllers_that_all_lack_a_logon_server_are_not_degraded() {
         let proxy = first_and_second(&fronts[0].endpoint(), &fronts[1].endpoint()).start();
         for name in names {
             assert_eq!(login(&proxy.endpoint(), &format!("{name}@trusted.test"), RIGHT), 49);
-            assert_eq!(sick(&proxy), [false; 2]);
+            assert_eq!(degraded(&proxy), [false; 2]);
         }
     }
 }
@@ -128,7 +128,7 @@ fn the_only_controller_stays_in_use_without_a_logon_server_and_the_log_says_so()
     let proxy = Configuration::default().upstream("first", &serial(&front.endpoint()), "").start();
     assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), &dn, RIGHT)), [49; 3]);
     wait::until_true("the warning", PATIENCE, || proxy.log().contains("it finds no logon server"));
-    assert!(!is_sick(&proxy, "first"));
+    assert!(!is_degraded(&proxy, "first"));
     script.0.store(false, Ordering::Relaxed);
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
 }
@@ -154,10 +154,10 @@ fn first_and_second(first: &Endpoint, second: &Endpoint) -> Configuration {
     Configuration::default().upstream("first", &serial(first), "").upstream("second", second, "priority: 1")
 }
 
-fn sick(proxy: &Proxy) -> [bool; 2] {
-    ["first", "second"].map(|upstream| is_sick(proxy, upstream))
+fn degraded(proxy: &Proxy) -> [bool; 2] {
+    ["first", "second"].map(|upstream| is_degraded(proxy, upstream))
 }
 
-fn is_sick(proxy: &Proxy, upstream: &str) -> bool {
+fn is_degraded(proxy: &Proxy, upstream: &str) -> bool {
     proxy.metric("bindproxy_upstream_sick", &[("upstream", upstream), ("reason", "logins_fail")]) == 1.0
 }

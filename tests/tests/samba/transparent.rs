@@ -37,7 +37,7 @@ fn operations_specific_to_this_directory_pass_unchanged() {
     let renamed = format!("CN=t-renamed,{users}");
     let all = || request::present("objectClass");
     // An account without a password history.
-    let owner = samba.account("t-owner").dn;
+    let user = samba.account("t-owner").dn;
     let [old, new] = [PASSWORDS[0], "next"].map(unicode_password);
     let scenes: Vec<Scene<'_>> = vec![
         in_turn(
@@ -57,18 +57,18 @@ fn operations_specific_to_this_directory_pass_unchanged() {
         in_turn(
             "a change of one's own password, and back",
             vec![
-                request::bind(&owner, PASSWORDS[0]),
+                request::bind(&user, PASSWORDS[0]),
                 request::modify(
-                    &owner,
+                    &user,
                     &[(Change::Delete, "unicodePwd", &[&old]), (Change::Add, "unicodePwd", &[&new])],
                 ),
-                request::bind(&owner, "next"),
+                request::bind(&user, "next"),
                 request::modify(
-                    &owner,
+                    &user,
                     &[(Change::Delete, "unicodePwd", &[&old]), (Change::Add, "unicodePwd", &[&new])],
                 ),
                 request::modify(
-                    &owner,
+                    &user,
                     &[(Change::Delete, "unicodePwd", &[&new]), (Change::Add, "unicodePwd", &[&old])],
                 ),
             ],

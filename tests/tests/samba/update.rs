@@ -15,29 +15,29 @@ use crate::every_directory::settled::SETTLED;
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_desktop_login_clears_the_failures_that_an_earlier_release_has_recorded() {
     let samba = Samba::shared();
-    let reader = samba.add_user("update-reader", "reader-password");
+    let service_account = samba.add_user("update-reader", "reader-password");
     for release in releases::all() {
-        let owner = samba.add_user(&format!("update-{release}"), "right");
+        let user = samba.add_user(&format!("update-{release}"), "right");
         thread::sleep(SETTLED);
         let files = Scratch::new("update");
         let key = files.write("hash.key", (1..=32).collect::<Vec<u8>>());
         let password = files.write("password", "reader-password");
         let configuration = Configuration::in_front_of(&samba.endpoint())
             .section("cache", &format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display()))
-            .section("directory", &format!("bindDN: '{reader}', passwordFile: {}", password.display()))
+            .section("directory", &format!("bindDN: '{service_account}', passwordFile: {}", password.display()))
             .section("softLockout", "reserve: 1");
 
         let mut before = configuration.clone().program(&release.binary()).start();
         for (guess, address) in [("one", [127, 0, 0, 2]), ("two", [127, 0, 0, 3])] {
-            assert_eq!(before.endpoint().connect_from(address.into()).bind(&owner, guess), 49);
+            assert_eq!(before.endpoint().connect_from(address.into()).bind(&user, guess), 49);
         }
-        assert_eq!(samba.failures(&owner), 2, "{release} has spent the budget");
+        assert_eq!(samba.failures(&user), 2, "{release} has spent the budget");
         before.terminate();
         assert_eq!(before.wait(PATIENCE).code(), Some(0));
 
         let after = configuration.start();
-        assert_eq!(login(&samba.endpoint(), &owner, "right"), 0);
-        assert_eq!(samba.failures(&owner), 0);
-        assert_eq!(login(&after.endpoint(), &owner, "right"), 0, "after {release}");
+        assert_eq!(login(&samba.endpoint(), &user, "right"), 0);
+        assert_eq!(samba.failures(&user), 0);
+        assert_eq!(login(&after.endpoint(), &user, "right"), 0, "after {release}");
     }
 }

@@ -13,14 +13,14 @@ fn is_eventful(sum: &Report) {
     let each = |count: u64, of_seeds: u64| assert!(count * of_seeds > sum.seeds, "{sum:?}");
     each(sum.cached, 1);
     each(sum.received, 1);
-    each(sum.held_back, 1);
+    each(sum.throttled, 1);
     each(sum.right_refused, 5);
     each(sum.locks, 5);
     each(sum.said_open, 1);
     each(sum.said_locked, 1);
     each(sum.checked, 1);
     each(sum.runs_proven, 1);
-    each(sum.right_stopped, 1);
+    each(sum.right_blocked, 1);
 }
 
 #[test]

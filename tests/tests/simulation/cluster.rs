@@ -24,7 +24,7 @@ fn is_eventful(sum: &Report) {
     // Each of these happens in about one of 170 runs, so a higher floor or fewer seeds would fail by chance.
     if sum.seeds >= 4_000 {
         each(sum.jumped, 500);
-        each(sum.distrusted, 500);
+        each(sum.suspect, 500);
     }
 }
 
@@ -198,7 +198,7 @@ mod slow {
             Fault::EndsAreUnnoticed,
             Fault::LeasesAreForgotten,
             Fault::SurvivorsGoAlone,
-            Fault::StrangersAreRefused,
+            Fault::OtherPasswordsAreRefused,
         ] {
             is_found(fault, run);
         }

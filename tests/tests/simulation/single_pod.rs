@@ -23,7 +23,7 @@ fn is_eventful(sum: &Report) {
     in_2000_seeds(sum.right_refused, 100);
     in_2000_seeds(sum.others_purged, 100);
     if sum.seeds >= 1_000 {
-        in_2000_seeds(sum.distrusted, 20);
+        in_2000_seeds(sum.suspect, 20);
         in_2000_seeds(sum.late, 10);
     }
 }
@@ -113,7 +113,7 @@ mod slow {
             Fault::SilenceIsARefusal,
             Fault::OutagesAreNotNoticed,
             Fault::LeasesAreForgotten,
-            Fault::StrangersAreRefused,
+            Fault::OtherPasswordsAreRefused,
         ] {
             let found = (0..2_000).find_map(|seed| run(seed, Some(fault)).err());
             let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));

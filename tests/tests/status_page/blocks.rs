@@ -1,7 +1,7 @@
 //! What the page says about a block, including after a restart and after the help desk clears it.
 
 use bindproxy_tests::browser::TAB;
-use bindproxy_tests::guessing::{GUESSER, RIGHT, assert_stopped, guess, login_from, try_twice};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, assert_blocked, guess, login_from, try_twice};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::stale_device::login;
@@ -30,7 +30,7 @@ fn a_restart_hides_no_block_and_the_device_list_says_when_its_counts_began() {
     desk.read("/status?name=alice");
     desk.assert_shows(&["Alice Moreau cannot log in", "No one."], &["cannot name"]);
 
-    assert_stopped(&site.slapd, GUESSER, &desk.proxy.endpoint(), &alice);
+    assert_blocked(&site.slapd, ATTACKER, &desk.proxy.endpoint(), &alice);
     desk.read("/status/locked");
     desk.assert_shows(&["Alice Moreau", "Blocked after too many guesses"], &["cannot name"]);
 }
@@ -49,17 +49,17 @@ fn the_result_of_clearing_agrees_with_the_next_login_and_a_page_reload_clears_no
     guess(&front, &alice, 0..40);
     clear();
     desk.assert_shows(&["for Alice Moreau (alice)", "Ended the block", "Alice Moreau may need two attempts"], &[]);
-    assert_eq!(try_twice(GUESSER, &front, &alice, RIGHT), 0);
+    assert_eq!(try_twice(ATTACKER, &front, &alice, RIGHT), 0);
 
     guess(&front, &alice, 100..140);
     desk.browser.reload();
     desk.assert_shows(&["Alice Moreau cannot log in through"], &[]);
-    assert_stopped(&site.slapd, GUESSER, &front, &alice);
+    assert_blocked(&site.slapd, ATTACKER, &front, &alice);
 
     (0..5).for_each(|_| assert_eq!(login(&site.slapd.endpoint(), &alice, "old"), 49));
     clear();
     desk.assert_shows(&["Ended the block", "Alice Moreau is locked out for 30 minutes"], &[]);
-    assert_eq!(login_from(GUESSER, &front, &alice, RIGHT), 49);
+    assert_eq!(login_from(ATTACKER, &front, &alice, RIGHT), 49);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_resubmitted_form_takes_effect_once_and_shows_the_same_result() {
     guess(&proxy.endpoint(), &alice, 100..140);
     assert_eq!([&second, &send()], [&first; 2]);
     assert_eq!(proxy.log().matches("cached failures cleared from the status page").count(), 1);
-    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &alice);
+    assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &alice);
     assert!(desk.read(&first).contains("Ended the block"));
     assert!(!desk.read(&first.replace("name=alice", "name=jonas")).contains("Cleared"));
 }
@@ -94,7 +94,7 @@ fn a_clear_request_after_the_session_has_ended_is_not_dropped_silently() {
     desk.browser.delete_cookies();
     desk.click("Clear failures", "Sign in");
     desk.assert_shows(&["nothing was cleared"], &[]);
-    assert_stopped(&site.slapd, GUESSER, &desk.proxy.endpoint(), &alice);
+    assert_blocked(&site.slapd, ATTACKER, &desk.proxy.endpoint(), &alice);
     desk.browser.wait_for_autofocus();
     desk.browser.press(&format!("jonas{TAB}{RIGHT}"));
     desk.click("Sign in", "Clear cached failures?");

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use bindproxy_tests::front;
-use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, login_from};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, USER, login_from};
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
@@ -22,17 +22,17 @@ fn typos_hide_neither_the_phone_nor_that_the_user_can_log_in() {
     site.set_policy(&[("pwdMaxFailure", "10")]);
     let desk = Desk::open(reading(&site.slapd), "");
     let front = desk.proxy.endpoint();
-    for (user, phone) in [("together", OWNER), ("apart", GUESSER)] {
+    for (user, phone) in [("together", USER), ("apart", ATTACKER)] {
         let dn = site.add_account(user);
         let poll = || (0..3).for_each(|_| assert_eq!(login_from(phone, &front, &dn, "old"), 49));
         poll();
-        (0..4).for_each(|typo| assert_eq!(login_from(OWNER, &front, &dn, &format!("typo {typo}")), 49));
+        (0..4).for_each(|typo| assert_eq!(login_from(USER, &front, &dn, &format!("typo {typo}")), 49));
         let (page, device) = (format!("/status?name={user}"), format!("Find the device. It connects from {phone}."));
         desk.read(&page);
         let ongoing = format!("{user} can log in. Someone is trying different passwords. One device still sends");
         desk.assert_shows(&[&ongoing, &device], &[]);
 
-        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0);
+        assert_eq!(login_from(USER, &front, &dn, RIGHT), 0);
         poll();
         desk.read(&page);
         let ended = format!("{user} can log in. Someone tried different passwords, most recently");

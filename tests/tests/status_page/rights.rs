@@ -47,7 +47,7 @@ fn a_sign_in_says_that_the_directory_is_down() {
 #[test]
 fn an_incorrect_password_costs_one_failure_and_accounts_without_access_cost_none() {
     let fixture = Fixture::open("guesses");
-    let [viewer, stranger] = ["viewer-guesses", "stranger-guesses"].map(bindproxy_tests::slapd::Slapd::dn);
+    let [viewer, without_role] = ["viewer-guesses", "stranger-guesses"].map(bindproxy_tests::slapd::Slapd::dn);
     let visitor = Visitor::new(&fixture);
     for _ in 0..4 {
         let (status, answer) = visitor.sign_in("viewer-guesses", "wrong");
@@ -58,7 +58,7 @@ fn an_incorrect_password_costs_one_failure_and_accounts_without_access_cost_none
     for password in ["right", "wrong", ""] {
         assert_eq!(visitor.sign_in("stranger-guesses", password).0, 403);
     }
-    assert_eq!((fixture.slapd.binds(&stranger), fixture.slapd.failures(&stranger)), (0, 0));
+    assert_eq!((fixture.slapd.binds(&without_role), fixture.slapd.failures(&without_role)), (0, 0));
     assert_eq!(visitor.sign_in("viewer-guesses", "").0, 403, "that would be an anonymous bind");
     assert_eq!(visitor.sign_in("viewer-guesses", "right").0, 303);
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use bindproxy_tests::cluster::Cluster;
-use bindproxy_tests::guessing::{GUESSER, assert_stopped, guess, start};
+use bindproxy_tests::guessing::{ATTACKER, assert_blocked, guess, start};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::Proxy;
@@ -42,7 +42,7 @@ fn every_member_rejects_a_signed_out_cookie_and_an_already_submitted_form() {
     guess(&other.endpoint(), &alice, 0..40);
     let fields = [("name", "alice"), ("token", &token), ("form", &form)];
     assert!(fetch(&other, &format!("https://{address}/status/forget"), &ended, &fields).contains("receipt="));
-    assert_stopped(&site.slapd, GUESSER, &other.endpoint(), &alice);
+    assert_blocked(&site.slapd, ATTACKER, &other.endpoint(), &alice);
 
     desk.click("Sign out", "Sign in");
     desk.assert_shows(&[], &["not every proxy"]);

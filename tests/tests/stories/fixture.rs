@@ -76,7 +76,8 @@ impl<'d> Fixture<'d> {
         if let Some(balancer) = &balancer {
             servers = vec![balancer.endpoint()];
         }
-        let proxies = Proxies::start(&setup, directory.kind(), &servers, &directory.dn(&setup.rights.reader()));
+        let proxies =
+            Proxies::start(&setup, directory.kind(), &servers, &directory.dn(&setup.rights.service_account()));
         proxies.wait_for_surveys(servers.len());
         std::thread::sleep(SETTLED.saturating_sub(Duration::from_secs_f64(tap.now())));
         Self { directory, setup, names, proxies, tap, user: user.to_owned(), admin: Mutex::new(admin), taps, balancer }
@@ -126,20 +127,26 @@ impl<'d> Fixture<'d> {
                 Err(error) => panic!("neither an answer nor the end of the connection: {error}"),
             };
             let span = Span { began, ended: self.tap.now() };
-            logins.push(Login { password, source: way.source, code, span, had_reader: self.tap.has_reader() });
+            logins.push(Login {
+                password,
+                source: way.source,
+                code,
+                span,
+                had_service_account: self.tap.has_service_account(),
+            });
         }
         logins
     }
 
     /// Tries a password for names that are not the account's. These binds are removed from the tap's record.
     pub(crate) fn spray(&self, way: Way, password: &str) {
-        let mut stranger = self.connect(Way { source: 100, ..way });
+        let mut attacker = self.connect(Way { source: 100, ..way });
         for number in 0..SPRAYED_NAMES {
             let name = self.directory.dn(&format!("{}-{password}-{number}", self.user));
-            assert_eq!(stranger.bind(&name, password), 49, "{name}");
+            assert_eq!(attacker.bind(&name, password), 49, "{name}");
         }
         // See `login_and_read`.
-        stranger.try_bind("", "");
+        attacker.try_bind("", "");
         self.tap.take();
     }
 
@@ -166,8 +173,8 @@ impl<'d> Fixture<'d> {
     }
 
     /// Returns once the proxies read accounts again. They retry a rejected service account only every few seconds.
-    pub(crate) fn give_reader_back(&self) {
-        self.tap.give_reader_back();
+    pub(crate) fn give_service_account_back(&self) {
+        self.tap.give_service_account_back();
         self.proxies.wait_until_readable(self.dn());
         self.let_members_measure_the_clock();
     }

@@ -7,11 +7,11 @@ use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-fn reading(ipa: &FreeIpa, reader: &str, permissions: &[&str]) -> Reading {
-    let reader = ipa.add_user(reader, "reader-password");
-    permissions.iter().for_each(|attributes| ipa.permit(&reader, attributes));
+fn reading(ipa: &FreeIpa, service_account: &str, permissions: &[&str]) -> Reading {
+    let service_account = ipa.add_user(service_account, "reader-password");
+    permissions.iter().for_each(|attributes| ipa.permit(&service_account, attributes));
     let patient = ("upstreamPolicy", PATIENT);
-    Reading::before(&ipa.endpoint(), &reader, "reader-password", &[("softLockout", "reserve: 2"), patient])
+    Reading::before(&ipa.endpoint(), &service_account, "reader-password", &[("softLockout", "reserve: 2"), patient])
 }
 
 /// Adds an account that 5 failures in an hour lock for ten minutes.
@@ -61,11 +61,11 @@ fn a_lockout_is_derived_from_the_failure_count_the_timestamps_and_the_policy() {
 fn each_missing_permission_is_reported() {
     let ipa = FreeIpa::shared();
     add_account(ipa, "unpermitted");
-    for (reader, permission, words) in [
+    for (service_account, permission, words) in [
         ("policy-reader", POLICY_ATTRIBUTES, "hides how many failed binds"),
         ("login-reader", LOGIN_ATTRIBUTES, "hides a lockout policy"),
     ] {
-        let reading = reading(ipa, reader, &[permission]);
+        let reading = reading(ipa, service_account, &[permission]);
         let (status, output) = check(&reading.proxy);
         assert!(status == Some(1) && output.contains(words), "{output}");
         assert!(output.contains("System: Read User Kerberos Login Attributes"), "{output}");

@@ -65,12 +65,12 @@ fn cache_alone(ipa: &FreeIpa) -> Configuration {
     Configuration::in_front_of(&ipa.endpoint()).section("upstreamPolicy", PATIENT)
 }
 
-fn with_directory(ipa: &FreeIpa, reader: &str, files: &Scratch) -> Configuration {
-    let reader = ipa.add_system_account(reader, "reader-password");
-    ipa.permit(&reader, LOGIN_ATTRIBUTES);
-    ipa.permit(&reader, POLICY_ATTRIBUTES);
+fn with_directory(ipa: &FreeIpa, service_account: &str, files: &Scratch) -> Configuration {
+    let service_account = ipa.add_system_account(service_account, "reader-password");
+    ipa.permit(&service_account, LOGIN_ATTRIBUTES);
+    ipa.permit(&service_account, POLICY_ATTRIBUTES);
     let password = files.write("password", "reader-password");
-    let fields = format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: 1", password.display());
+    let fields = format!("bindDN: '{service_account}', passwordFile: {}, checkSeconds: 1", password.display());
     cache_alone(ipa).section("directory", &fields)
 }
 
@@ -163,8 +163,8 @@ fn guesses_at_an_expired_account_keep_to_the_budget_and_its_expiry_leaks_to_no_o
     guessing::guess(&ipa.endpoint(), &other.dn, 0..4);
     for account in [other, expired] {
         assert_eq!(account.failures(), 4);
-        let held_back = account.bind(&proxy.endpoint(), "typing error");
-        assert_eq!((held_back.diagnostic().as_str(), account.failures()), ("", 4), "{}", account.dn);
+        let throttled = account.bind(&proxy.endpoint(), "typing error");
+        assert_eq!((throttled.diagnostic().as_str(), account.failures()), ("", 4), "{}", account.dn);
     }
 }
 

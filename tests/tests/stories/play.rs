@@ -16,7 +16,7 @@ use crate::fixture::{FIRST_PASSWORD, Fixture, NO_ANSWER, Place, SETTLED, Way};
 use crate::oracle::history::{Event, History, Login, SLOW};
 use crate::oracle::{self, Batch, Said};
 use crate::setup::{CHECK_SECONDS, Rights};
-use crate::story::{Attack, LuckyBurst, Manner, ReaderOutage, Step, Story};
+use crate::story::{Attack, LuckyBurst, Manner, ServiceAccountOutage, Step, Story};
 
 /// A person's pause between two attempts.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1_300);
@@ -35,7 +35,7 @@ pub(crate) struct Played {
     /// The guesses of attacks that are known to have been checked.
     pub(crate) checked: usize,
     /// The number of rejections of the correct password that only the guess limit excuses.
-    pub(crate) stopped: usize,
+    pub(crate) blocked: usize,
 }
 
 /// The error has the promise that was broken and what happened before.
@@ -64,14 +64,14 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
             play.lines.join("\n")
         ));
     }
-    let slow = play.history.logins.iter().filter(|login| login.had_reader && login.was_slow()).count();
-    let unread = play.history.logins.iter().filter(|login| !login.had_reader).count();
+    let slow = play.history.logins.iter().filter(|login| login.had_service_account && login.was_slow()).count();
+    let unread = play.history.logins.iter().filter(|login| !login.had_service_account).count();
     let mut coverage = Coverage::default();
     coverage.add_judged(play.history.logins.len() - slow - unread);
     coverage.add_excused("no reader account", unread);
     coverage.add_excused("slow", slow);
     coverage.add_excused("bursts after a late first read", play.history.late_first_reads);
-    Ok(Played { coverage, logins: play.logins, checked: play.checked, stopped: play.history.stopped })
+    Ok(Played { coverage, logins: play.logins, checked: play.checked, blocked: play.history.blocked })
 }
 
 struct Play {
@@ -88,7 +88,7 @@ impl Play {
     fn step(&mut self, step: Step) -> Result<(), String> {
         match step {
             Step::Login(way) => {
-                let connection = self.owner(way)?;
+                let connection = self.user(way)?;
                 self.staying.extend(connection.filter(|_| self.fixture.setup.has_one_address));
             }
             Step::Rotation { way, clients } => self.rotation(way, clients)?,
@@ -101,7 +101,7 @@ impl Play {
             }
             Step::Leavers(way) => {
                 if !self.fixture.let_others_leave(way) {
-                    self.history.may_be_distrusted = true;
+                    self.history.may_be_suspect = true;
                 }
             }
             Step::TypingError(way) => drop(self.send(&[(way, format!("typing-error-{}", self.logins))])?),
@@ -124,7 +124,7 @@ impl Play {
             }
             Step::LuckyBurst(burst) => self.lucky_burst(burst)?,
             Step::Attack(attack) => self.attack(attack)?,
-            Step::ReaderOutage(outage) => self.reader_outage(outage)?,
+            Step::ServiceAccountOutage(outage) => self.service_account_outage(outage)?,
             Step::Spray(way) => {
                 self.fixture.spray(way, SPRAYED);
                 self.send(&[(way, SPRAYED.to_owned())])?;
@@ -157,7 +157,7 @@ impl Play {
     }
 
     /// Returns the user's connection if the login succeeded.
-    fn owner(&mut self, way: Way) -> Result<Option<Connection>, String> {
+    fn user(&mut self, way: Way) -> Result<Option<Connection>, String> {
         for pause in [Duration::ZERO, PAUSE] {
             thread::sleep(pause);
             let (code, connection) = self.send(&[(way, self.history.right_password().to_owned())])?.remove(0);
@@ -168,29 +168,29 @@ impl Play {
         Ok(None)
     }
 
-    fn reader_outage(
+    fn service_account_outage(
         &mut self,
-        ReaderOutage { way, has_restart, has_typing_error }: ReaderOutage,
+        ServiceAccountOutage { way, has_restart, has_typing_error }: ServiceAccountOutage,
     ) -> Result<(), String> {
         // Without a read, a login just after a change cannot be told from one just before it.
         let settled = self.history.changed() + SETTLED.as_secs_f64();
         thread::sleep(Duration::from_secs_f64((settled - self.fixture.tap.now()).max(0.0)));
-        self.fixture.tap.take_reader_away();
+        self.fixture.tap.take_service_account_away();
         if has_restart {
             self.event(Event::Restart, |fixture| fixture.proxies.restart(way.member));
         }
         // The user's login has cleared the counter, so not even a proxy that knows no policy may lock the account.
-        if self.owner(way)?.is_some() && has_typing_error {
+        if self.user(way)?.is_some() && has_typing_error {
             self.step(Step::TypingError(way))?;
         }
-        self.fixture.give_reader_back();
+        self.fixture.give_service_account_back();
         thread::sleep(Duration::from_secs(CHECK_SECONDS));
         Ok(())
     }
 
     fn attack(&mut self, Attack { way, has_many_sources, manner }: Attack) -> Result<(), String> {
         // A sprayed password is correctly rejected without a check for an account that has never logged in.
-        if self.owner(Way { source: 0, ..way })?.is_none() && manner.is_sprayed() {
+        if self.user(Way { source: 0, ..way })?.is_none() && manner.is_sprayed() {
             return Ok(());
         }
         if manner == Manner::SprayedWhileLocked {
@@ -260,7 +260,7 @@ impl Play {
     }
 
     fn rotation(&mut self, way: Way, clients: usize) -> Result<(), String> {
-        let Some(_) = self.owner(way)? else { return Ok(()) };
+        let Some(_) = self.user(way)? else { return Ok(()) };
         let (old, new, fixture) = (self.history.right_password().to_owned(), self.next_password(), &self.fixture);
         let (logins, is_over) = (Mutex::new(Vec::new()), AtomicBool::new(false));
         let more = |count| {
@@ -271,7 +271,13 @@ impl Play {
             let way = Way { member: way.member + number, ..way };
             while !is_over.load(Ordering::Relaxed) {
                 let (code, span) = fixture.tap.timed(|| fixture.login(way, &old));
-                logins.lock().push(Login { password: old.clone(), source: way.source, code, span, had_reader: true });
+                logins.lock().push(Login {
+                    password: old.clone(),
+                    source: way.source,
+                    code,
+                    span,
+                    had_service_account: true,
+                });
             }
         };
         let changed = thread::scope(|scope| {
@@ -306,7 +312,7 @@ impl Play {
     }
 
     fn spray_hits(&mut self, way: Way) -> Result<(), String> {
-        let Some(_) = self.owner(way)? else { return Ok(()) };
+        let Some(_) = self.user(way)? else { return Ok(()) };
         let password = self.history.right_password().to_owned();
         self.fixture.spray(way, &password);
         let (code, _) = self.send(&[(way, password)])?.remove(0);
@@ -324,7 +330,7 @@ impl Play {
     fn change(&mut self, place: Place, way: Way) -> Result<(), String> {
         let (old, new) = (self.history.right_password().to_owned(), self.next_password());
         let connection = match place {
-            Place::Proxy => self.owner(way)?,
+            Place::Proxy => self.user(way)?,
             Place::Elsewhere => {
                 let mut connection = self.fixture.directory.servers()[0].connect();
                 (connection.bind(self.fixture.dn(), &old) == 0).then_some(connection)
@@ -386,7 +392,7 @@ impl Play {
                     source: way.source,
                     code,
                     span,
-                    had_reader: fixture.tap.has_reader(),
+                    had_service_account: fixture.tap.has_service_account(),
                 },
                 connection,
             )

@@ -9,7 +9,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{reading, scrape};
 use serde_json::json;
 
-use crate::directory::READER_PASSWORD;
+use crate::directory::SERVICE_ACCOUNT_PASSWORD;
 use crate::setup::{CHECK_SECONDS, HOUR, Kind, SHORT_MAX_TTL_SECONDS, SHORT_TTL_SECONDS, SPRAYED_NAMES, Setup};
 
 const CLUSTER: &str = "stories/corp";
@@ -21,9 +21,9 @@ pub(crate) struct Proxies {
 }
 
 impl Proxies {
-    pub(crate) fn start(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str) -> Self {
+    pub(crate) fn start(setup: &Setup, kind: Kind, servers: &[Endpoint], service_account: &str) -> Self {
         let files = Scratch::new("story");
-        let configurations = members(&configuration(setup, kind, servers, reader, &files), setup, &files);
+        let configurations = members(&configuration(setup, kind, servers, service_account, &files), setup, &files);
         let proxies =
             Self { members: configurations.iter().map(Configuration::start).collect(), configurations, _files: files };
         proxies.wait_until_whole();
@@ -97,14 +97,23 @@ impl Proxies {
     }
 }
 
-fn configuration(setup: &Setup, kind: Kind, servers: &[Endpoint], reader: &str, files: &Scratch) -> Configuration {
-    let password = files.write("reader.password", READER_PASSWORD);
+fn configuration(
+    setup: &Setup,
+    kind: Kind,
+    servers: &[Endpoint],
+    service_account: &str,
+    files: &Scratch,
+) -> Configuration {
+    let password = files.write("reader.password", SERVICE_ACCOUNT_PASSWORD);
     let upstream = |all: Configuration, (number, server)| all.upstream(&format!("server-{number}"), server, "");
     let mut configuration = (servers.iter().enumerate().fold(Configuration::default(), upstream))
         .section("upstreamPolicy", &format!("strategy: {}, {PATIENT}", setup.strategy))
         .section(
             "directory",
-            &format!("bindDN: '{reader}', passwordFile: {}, checkSeconds: {CHECK_SECONDS}", password.display()),
+            &format!(
+                "bindDN: '{service_account}', passwordFile: {}, checkSeconds: {CHECK_SECONDS}",
+                password.display()
+            ),
         );
     if let Some(reserve) = setup.reserve {
         let unresolved = if setup.refuses_unresolved_names { ", unresolvedNames: Refuse" } else { "" };

@@ -129,7 +129,7 @@ fn promises_hold(directory: &'static dyn Directory, test: &str, usual: Range<u64
     let (seeds, time) = seeds(usual);
     let (watch, mut next, mut logins, mut broken) = (Stopwatch::start(), seeds.start, 0, 0);
     let mut checked = 0;
-    let mut stopped = 0;
+    let mut blocked = 0;
     let mut coverage = Coverage::default();
     while next < seeds.end && time.is_none_or(|time| watch.elapsed() < time) {
         let round = next..seeds.end.min((next / ROUND + 1) * ROUND);
@@ -139,7 +139,7 @@ fn promises_hold(directory: &'static dyn Directory, test: &str, usual: Range<u64
                 Ok(played) => {
                     logins += played.logins;
                     checked += played.checked;
-                    stopped += played.stopped;
+                    blocked += played.blocked;
                     coverage += played.coverage;
                 }
                 Err(report) => {
@@ -151,7 +151,7 @@ fn promises_hold(directory: &'static dyn Directory, test: &str, usual: Range<u64
         let (stories, seconds) = (next - seeds.start, watch.elapsed().as_secs());
         println!(
             "{test}: {stories} stories from seed {} on, {logins} logins, {checked} guesses checked, \
-             {stopped} right passwords stopped, {broken} broken, {seconds} s; {coverage}",
+             {blocked} right passwords stopped, {broken} broken, {seconds} s; {coverage}",
             seeds.start
         );
     }

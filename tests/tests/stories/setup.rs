@@ -56,7 +56,7 @@ impl Rights {
     pub(crate) const ALL: [Self; 4] = [Self::Full, Self::NoPolicy, Self::NoCounter, Self::NoChange];
 
     /// Returns the login of the service account that has these rights.
-    pub(crate) fn reader(self) -> String {
+    pub(crate) fn service_account(self) -> String {
         format!("reader-{self:?}").to_lowercase()
     }
 }

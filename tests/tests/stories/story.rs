@@ -37,7 +37,7 @@ pub(crate) enum Step {
     },
     LuckyBurst(LuckyBurst),
     Attack(Attack),
-    ReaderOutage(ReaderOutage),
+    ServiceAccountOutage(ServiceAccountOutage),
     /// A guess fails for other names, and is then tried for the account.
     Spray(Way),
     /// The user logs in, the user's password fails for other names, and the user logs in again. From then on, the
@@ -78,7 +78,7 @@ pub(crate) struct LuckyBurst {
 
 /// The service account is disabled, the user logs in, and the service account is enabled again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReaderOutage {
+pub(crate) struct ServiceAccountOutage {
     pub(crate) way: Way,
     /// Whether the user's member restarts before the login, so that it cannot read the directory's policies either.
     pub(crate) has_restart: bool,
@@ -151,7 +151,7 @@ impl Story {
             add_attack(random, &mut setup, &mut steps);
         }
         if is_protected && !setup.refuses_sprays && random.random_bool(0.25) {
-            add_reader_outage(random, &mut steps);
+            add_service_account_outage(random, &mut steps);
         }
         if is_protected && !setup.refuses_sprays && random.random_bool(0.25) {
             add_lucky_burst(random, &mut steps);
@@ -164,26 +164,27 @@ fn add_lucky_burst(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
     let way = way(random);
     let was_never_read = random.random_bool(0.6);
     if was_never_read {
-        let outage = ReaderOutage { way, has_restart: random.random_bool(0.5), has_typing_error: false };
-        *steps = vec![Step::ReaderOutage(outage)];
+        let outage = ServiceAccountOutage { way, has_restart: random.random_bool(0.5), has_typing_error: false };
+        *steps = vec![Step::ServiceAccountOutage(outage)];
     } else {
         steps.push(Step::Login(way));
     }
-    let guesser = Way { source: random.random_range(0..3), ..way };
+    let attacker = Way { source: random.random_range(0..3), ..way };
     let place = *[None, None, None, None, Some(0), Some(3)].choose(random).unwrap();
-    steps.push(Step::LuckyBurst(LuckyBurst { way: guesser, place }));
+    steps.push(Step::LuckyBurst(LuckyBurst { way: attacker, place }));
 }
 
-fn add_reader_outage(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
+fn add_service_account_outage(random: &mut ChaCha8Rng, steps: &mut Vec<Step>) {
     let is_first_login = random.random_bool(0.3);
     if is_first_login {
         steps.clear();
     }
     let way = way(random);
-    let outage = ReaderOutage { way, has_restart: random.random_bool(0.5), has_typing_error: random.random_bool(0.5) };
-    let guesser = Way { source: random.random_range(0..3), ..way };
-    steps.push(Step::ReaderOutage(outage));
-    steps.push(Step::Burst { way: guesser, count: random.random_range(40..=60) });
+    let outage =
+        ServiceAccountOutage { way, has_restart: random.random_bool(0.5), has_typing_error: random.random_bool(0.5) };
+    let attacker = Way { source: random.random_range(0..3), ..way };
+    steps.push(Step::ServiceAccountOutage(outage));
+    steps.push(Step::Burst { way: attacker, count: random.random_range(40..=60) });
     steps.push(Step::Login(way));
 }
 

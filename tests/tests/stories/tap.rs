@@ -9,7 +9,7 @@ use bindproxy_tests::front::{Request, Script, Server};
 use bindproxy_tests::wait::Stopwatch;
 use parking_lot::Mutex;
 
-use crate::directory::READER_PASSWORD;
+use crate::directory::SERVICE_ACCOUNT_PASSWORD;
 
 /// Something happened between these two moments, in seconds since the story began.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -30,7 +30,7 @@ pub(crate) struct Tap {
     watch: Stopwatch,
     administrator: &'static str,
     logins: Mutex<Vec<Forwarded>>,
-    has_reader: AtomicBool,
+    has_service_account: AtomicBool,
     /// The time that each read takes, during which the others wait.
     read_time: Mutex<Duration>,
 }
@@ -41,27 +41,27 @@ impl Tap {
             watch: Stopwatch::start(),
             administrator,
             logins: Mutex::default(),
-            has_reader: AtomicBool::new(true),
+            has_service_account: AtomicBool::new(true),
             read_time: Mutex::default(),
         }
     }
 
     /// Rejects the service account as disabled, and ends its sessions. The account cannot be disabled at the directory,
     /// because other stories use it too.
-    pub(crate) fn take_reader_away(&self) {
-        self.has_reader.store(false, Ordering::Relaxed);
+    pub(crate) fn take_service_account_away(&self) {
+        self.has_service_account.store(false, Ordering::Relaxed);
     }
 
-    pub(crate) fn give_reader_back(&self) {
-        self.has_reader.store(true, Ordering::Relaxed);
+    pub(crate) fn give_service_account_back(&self) {
+        self.has_service_account.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn slow_reads_down(&self) {
         *self.read_time.lock() = Duration::from_millis(30);
     }
 
-    pub(crate) fn has_reader(&self) -> bool {
-        self.has_reader.load(Ordering::Relaxed)
+    pub(crate) fn has_service_account(&self) -> bool {
+        self.has_service_account.load(Ordering::Relaxed)
     }
 
     pub(crate) fn timed<T>(&self, work: impl FnOnce() -> T) -> (T, Span) {
@@ -81,8 +81,8 @@ impl Tap {
 
 impl Script for Tap {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        if !self.has_reader() {
-            if request.login().is_some_and(|(_, password)| password == READER_PASSWORD) {
+        if !self.has_service_account() {
+            if request.login().is_some_and(|(_, password)| password == SERVICE_ACCOUNT_PASSWORD) {
                 server.pass(&request.bind_as("", ""))?;
                 let diagnostic = "Account inactivated. Contact system administrator.";
                 return Ok(build::bind_response(request.message_id(), code::UNWILLING_TO_PERFORM, diagnostic));
@@ -99,7 +99,7 @@ impl Script for Tap {
         let answers = answers?;
         if let Some((name, password)) = request.login()
             && name != self.administrator
-            && password != READER_PASSWORD
+            && password != SERVICE_ACCOUNT_PASSWORD
         {
             self.logins.lock().push(Forwarded { name, password, code: answers.result().code(), span });
         }

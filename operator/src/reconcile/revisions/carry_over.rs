@@ -16,7 +16,7 @@ use super::shape::Shape;
 pub(super) struct Carried {
     pub(super) text: String,
     /// The sections that differ from the wanted configuration.
-    pub(super) held_back: BTreeSet<String>,
+    pub(super) kept_unready: BTreeSet<String>,
 }
 
 /// Returns the configuration for the `old` pods, whose release may be unknown. If this operator cannot parse their
@@ -25,7 +25,7 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
     let ((old_text, old_shape), (new_text, new_shape)) = (old, new);
     let mut text = old_text.to_owned();
     let (Some((running, mut file)), Some((_, wanted))) = (read(old_text), read(new_text)) else {
-        return Carried { text, held_back: BTreeSet::new() };
+        return Carried { text, kept_unready: BTreeSet::new() };
     };
     // Pods of an unknown release with another image may be of any age, so they get only the fields of the first
     // release.
@@ -39,13 +39,13 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
         })
     };
     let sections = file.keys().chain(wanted.keys());
-    let mut held_back: BTreeSet<String> =
+    let mut kept_unready: BTreeSet<String> =
         sections.filter(|section| file.get(*section) != wanted.get(*section)).cloned().collect();
     // One section may need another: `directory` can only be removed after `softLockout`. So the remaining sections are
     // tried again after each success. A section that needs a restart is not carried over, because a running pod would
     // reject the file.
     while let Some((section, changed, written)) =
-        held_back.iter().filter(|section| can_load(section)).find_map(|section| {
+        kept_unready.iter().filter(|section| can_load(section)).find_map(|section| {
             let mut changed = file.clone();
             match wanted.get(section) {
                 Some(value) => changed.insert(section.clone(), value.clone()),
@@ -56,10 +56,10 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
             (RestartOnly::of(&loaded) == RestartOnly::of(&running)).then(|| (section.clone(), changed, written))
         })
     {
-        held_back.remove(&section);
+        kept_unready.remove(&section);
         (file, text) = (changed, written);
     }
-    Carried { text, held_back }
+    Carried { text, kept_unready }
 }
 
 pub(super) fn read(text: &str) -> Option<(Config, Map<String, Value>)> {

@@ -69,11 +69,11 @@ pub fn make_room(
     for existing in ours.config_maps.iter().filter(|existing| existing.name_any() != name) {
         if is_unused(existing, ours) {
             earlier.unused.push(Arc::clone(existing));
-        } else if let Some((kept, held_back)) =
+        } else if let Some((kept, kept_unready)) =
             shape_of(existing).and_then(|old| carried_over(proxy, existing, &old, &shape))
         {
             old_pods_use_other_servers |= is_mounted(existing, ours)
-                && held_back.iter().any(|section| SECTIONS_WITH_SERVERS.contains(&section.as_str()));
+                && kept_unready.iter().any(|section| SECTIONS_WITH_SERVERS.contains(&section.as_str()));
             earlier.kept.push(kept);
         }
     }
@@ -99,7 +99,7 @@ fn carried_over(
     old: &Shape,
     new: &Shape,
 ) -> Option<(ConfigMap, BTreeSet<String>)> {
-    let Carried { text, held_back } =
+    let Carried { text, kept_unready } =
         carry_over((config_text(existing)?, old), Release::noted_on(existing), (&proxy.configuration.text, new));
     let mut kept = ConfigMap {
         metadata: proxy.identity.metadata(existing.name_any()),
@@ -107,7 +107,7 @@ fn carried_over(
         ..ConfigMap::default()
     };
     kept.annotations_mut().insert(SHAPE_ANNOTATION.to_owned(), old.to_string());
-    Some((kept, held_back))
+    Some((kept, kept_unready))
 }
 
 /// Keeps the egress rules for the current servers until all pods run the desired configuration. Pods reject a

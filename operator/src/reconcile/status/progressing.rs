@@ -57,8 +57,8 @@ pub fn judge(situation: &Situation<'_>) -> Judgement<Reason> {
     let last = last_progress(situation);
     let deadline = last.and_then(|last| last.checked_add(PROGRESS_DEADLINE).ok());
     let counts = counts(situation);
-    if let Some(held_back) = situation.held_back() {
-        return Judgement::fails(Reason::Stalled, format!("{counts}; {held_back}"));
+    if let Some(kept_unready) = situation.kept_unready() {
+        return Judgement::fails(Reason::Stalled, format!("{counts}; {kept_unready}"));
     }
     if deadline.is_some_and(|deadline| situation.now < deadline) {
         return Judgement::holds(progress_reason(situation), counts);
@@ -162,9 +162,11 @@ fn counts(situation: &Situation<'_>) -> String {
 }
 
 fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars) -> Judgement<Reason> {
-    match (situation.held_back(), outdated(sidecars)) {
-        (Some(held_back), None) => Judgement::fails(Reason::Stalled, held_back),
-        (Some(held_back), Some(outdated)) => Judgement::fails(Reason::Stalled, format!("{held_back}; {outdated}")),
+    match (situation.kept_unready(), outdated(sidecars)) {
+        (Some(kept_unready), None) => Judgement::fails(Reason::Stalled, kept_unready),
+        (Some(kept_unready), Some(outdated)) => {
+            Judgement::fails(Reason::Stalled, format!("{kept_unready}; {outdated}"))
+        }
         (None, Some(outdated)) => Judgement::fails(Reason::SidecarOutdated, outdated),
         (None, None) => Judgement::fails(Reason::Complete, "no pod has an outdated sidecar"),
     }

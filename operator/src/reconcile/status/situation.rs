@@ -157,16 +157,16 @@ impl<'a> Situation<'a> {
 
     /// The reason why a pod is missing or not ready.
     pub(super) fn first_trouble(&self) -> Option<String> {
-        self.held_back().or_else(|| self.failed_create()).or_else(|| self.pod_trouble())
+        self.kept_unready().or_else(|| self.failed_create()).or_else(|| self.pod_trouble())
     }
 
     /// The first pod that is kept unready and is not about to be replaced, with the reason.
-    pub(super) fn held_back(&self) -> Option<String> {
+    pub(super) fn kept_unready(&self) -> Option<String> {
         if self.is_set_status_stale() {
             return None;
         }
         let mut staying = self.live().filter(|pod| self.replaces_on_delete() || !self.has_old_revision(pod));
-        staying.find_map(|pod| Some(format!("{}: {}", pod.name, quoted(&pod.held_back()?))))
+        staying.find_map(|pod| Some(format!("{}: {}", pod.name, quoted(&pod.kept_unready()?))))
     }
 
     pub(super) fn failed_create(&self) -> Option<String> {

@@ -127,9 +127,9 @@ fn common_reason(failing: &[UpstreamReason], before: Option<UpstreamReason>) -> 
 }
 
 /// Returns true if only pods that are kept unready fail to reach a server. They get no clients, so all logins work.
-fn fails_only_where_held_back(situation: &Situation<'_>, entry: &UpstreamStatus) -> bool {
-    let held_back = situation.answers().filter(|(pod, status)| status.held_back && !pod.ready);
-    let reports = held_back.flat_map(|(_, status)| &status.upstreams);
+fn fails_only_where_kept_unready(situation: &Situation<'_>, entry: &UpstreamStatus) -> bool {
+    let kept_unready = situation.answers().filter(|(pod, status)| status.kept_unready && !pod.ready);
+    let reports = kept_unready.flat_map(|(_, status)| &status.upstreams);
     let failing = reports.filter(|report| report.name == entry.name && cause(report).is_some()).count();
     entry.healthy_pods > 0 && entry.healthy_pods + number(failing) == entry.total_pods
 }
@@ -138,7 +138,7 @@ fn fails_only_where_held_back(situation: &Situation<'_>, entry: &UpstreamStatus)
 pub(super) fn summary(situation: &Situation<'_>, entries: &[UpstreamStatus]) -> Option<String> {
     let healthy = entries
         .iter()
-        .filter(|entry| entry.reason == UpstreamReason::Healthy || fails_only_where_held_back(situation, entry))
+        .filter(|entry| entry.reason == UpstreamReason::Healthy || fails_only_where_kept_unready(situation, entry))
         .count();
     (!entries.is_empty()).then(|| format!("{healthy}/{}", entries.len()))
 }

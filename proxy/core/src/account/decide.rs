@@ -281,7 +281,8 @@ impl Refused<'_> {
             return false;
         }
         let Some(before) = self.before else {
-            return (refuses_without_checking(after) && !self.was_counted_while_barred()) || after.lock == Lock::Over;
+            return (refuses_without_checking(after) && !self.was_counted_while_locked_or_disabled())
+                || after.lock == Lock::Over;
         };
         !self.was_counted()
             && (refuses_without_checking(before) || refuses_without_checking(after) || has_lock_just_ended(after))
@@ -290,10 +291,13 @@ impl Refused<'_> {
     /// For example, an OpenDJ account is disabled during the user's leave, and gets a new password. The failures from
     /// the user's phone still count, and would lock the account unless they are cached. But a concurrent guess must not
     /// cause the correct password to be cached as known-bad.
-    fn was_counted_while_barred(&self) -> bool {
+    fn was_counted_while_locked_or_disabled(&self) -> bool {
         let after = self.after;
         let is_right = self.was_right == WasRight::Yes(Some(after.password_version));
-        after.directory.counts_while_barred() && !after.lock.is_in_force() && !is_right && self.was_counted()
+        after.directory.counts_while_locked_or_disabled()
+            && !after.lock.is_in_force()
+            && !is_right
+            && self.was_counted()
     }
 
     /// Returns true if the rejection may not apply to the version that was read after it.

@@ -70,10 +70,10 @@ impl Grantee {
 pub fn advice(kind: Kind, grantee: &Grantee) -> String {
     const NEEDS_LOGIN: &str =
         "does not show accounts to anonymous clients: set directory.bindDN and directory.passwordFile";
-    let reader = &grantee.name;
+    let service_account = &grantee.name;
     let rule = rule(kind, grantee);
     let of_people = grantee.attributes(kind, Vec::new()).join(", ");
-    let first = if reader.is_empty() {
+    let first = if service_account.is_empty() {
         "create a service account, and set directory.bindDN and directory.passwordFile; alternatively, to allow \
          anonymous reads, "
     } else {
@@ -87,10 +87,10 @@ pub fn advice(kind: Kind, grantee: &Grantee) -> String {
         Kind::OpenDj => format!(
             "{first}with thousands of accounts, {OPENDJ_LIMITS}; to show the accounts, add this to their suffix: aci: {rule}"
         ),
-        Kind::FreeIpa if reader.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
-        Kind::ActiveDirectory if reader.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),
+        Kind::FreeIpa if service_account.is_empty() => format!("FreeIPA {NEEDS_LOGIN}"),
+        Kind::ActiveDirectory if service_account.is_empty() => format!("Active Directory {NEEDS_LOGIN}"),
         Kind::FreeIpa => format!(
-            "check that it can read {of_people} of the users, and make {reader} a member of the role that these commands create: {rule}"
+            "check that it can read {of_people} of the users, and make {service_account} a member of the role that these commands create: {rule}"
         ),
         Kind::ActiveDirectory => format!(
             "use port 389 or 636, because the global catalog does not have the state, and let the account read other \
@@ -105,10 +105,10 @@ pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) ->
     const COVER: &str = "set lockoutPolicy to the strictest such policy, with coversHidden: true";
     const CONFIG_READ: &str =
         "add `ds-privilege-name: config-read` to the entry of the service account, which lets it read all of cn=config";
-    let reader = &grantee.name;
+    let service_account = &grantee.name;
     match kind {
         Kind::DirectoryServer389 if is_default_missing => {
-            format!("set lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(reader))
+            format!("set lockoutPolicy, or add this to cn=config: aci: {}", configuration_rule(service_account))
         }
         Kind::OpenDj if is_default_missing => format!("set lockoutPolicy to the default policy, or {CONFIG_READ}"),
         Kind::OpenDj => format!("{COVER}, or {CONFIG_READ}"),
@@ -117,20 +117,21 @@ pub fn policy_advice(kind: Kind, grantee: &Grantee, is_default_missing: bool) ->
         }
         Kind::ActiveDirectory => format!(
             "{COVER}, or let the account read the fine-grained password policies: dsacls \"CN=Password Settings \
-             Container,CN=System,DOMAIN_DN\" /I:T /G \"{reader}:GR\""
+             Container,CN=System,DOMAIN_DN\" /I:T /G \"{service_account}:GR\""
         ),
         Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => format!("{COVER}, or {}", advice(kind, grantee)),
     }
 }
 
 /// Returns the `aci` with which 389 DS shows the policy in `cn=config`.
-pub fn configuration_rule(reader: &str) -> String {
+pub fn configuration_rule(service_account: &str) -> String {
     let first = ["objectClass", directory_server_389::LOCAL_POLICIES, directory_server_389::EXPIRY_SWITCH];
-    aci(&[&first, directory_server_389::POLICY_ATTRIBUTES].concat(), reader)
+    aci(&[&first, directory_server_389::POLICY_ATTRIBUTES].concat(), service_account)
 }
 
-fn aci(attributes: &[&str], reader: &str) -> String {
-    let (attributes, who) = (attributes.join(" || "), if reader.is_empty() { "anyone" } else { reader });
+fn aci(attributes: &[&str], service_account: &str) -> String {
+    let (attributes, who) =
+        (attributes.join(" || "), if service_account.is_empty() { "anyone" } else { service_account });
     format!(
         "(targetattr=\"{attributes}\")(version 3.0; acl \"bindproxy\"; allow (read,search,compare) \
          userdn=\"ldap:///{who}\";)"
@@ -139,13 +140,15 @@ fn aci(attributes: &[&str], reader: &str) -> String {
 
 /// Returns the rule in the directory's own language: the value of `olcAccess` or `aci`, or a command.
 pub fn rule(kind: Kind, grantee: &Grantee) -> String {
-    let reader = &grantee.name;
+    let service_account = &grantee.name;
     match kind {
         Kind::OpenLdap => {
-            let who = match reader {
-                _ if reader.is_empty() => "anonymous".to_owned(),
-                _ if reader.contains('\\') => format!("dn.regex=\"^{}$\"", normalized_pattern(reader)),
-                _ => format!("dn.exact=\"{reader}\""),
+            let who = match service_account {
+                _ if service_account.is_empty() => "anonymous".to_owned(),
+                _ if service_account.contains('\\') => {
+                    format!("dn.regex=\"^{}$\"", normalized_pattern(service_account))
+                }
+                _ => format!("dn.exact=\"{service_account}\""),
             };
             let attributes = grantee.attributes(kind, OPENLDAP_ATTRIBUTES.split(',').collect());
             format!("to attrs={} by {who} read by * break", attributes.join(","))
@@ -156,21 +159,21 @@ pub fn rule(kind: Kind, grantee: &Grantee) -> String {
                 directory_server_389::STATE_ATTRIBUTES,
                 directory_server_389::POLICY_ATTRIBUTES,
             ];
-            aci(&grantee.attributes(kind, state.concat()), reader)
+            aci(&grantee.attributes(kind, state.concat()), service_account)
         }
         Kind::FreeIpa => format!(
             "ipa privilege-add bindproxy; ipa privilege-add-permission bindproxy \
              --permissions='System: Read User Kerberos Login Attributes' \
              --permissions='System: Read Group Password Policy'; {}; ipa role-add bindproxy; \
              ipa role-add-privilege bindproxy --privileges=bindproxy",
-            system_accounts::permission(reader)
+            system_accounts::permission(service_account)
         ),
-        Kind::ActiveDirectory => format!("dsacls DOMAIN_DN /I:S /G \"{reader}:RP;;user\""),
+        Kind::ActiveDirectory => format!("dsacls DOMAIN_DN /I:S /G \"{service_account}:RP;;user\""),
         Kind::OpenDj => {
             let mut state = opendj::STATE_ATTRIBUTES.to_vec();
             state
                 .extend(opendj::policy::SUBENTRY_ATTRIBUTES.iter().filter(|it| !opendj::STATE_ATTRIBUTES.contains(it)));
-            aci(&grantee.attributes(kind, state), reader)
+            aci(&grantee.attributes(kind, state), service_account)
         }
     }
 }

@@ -11,7 +11,7 @@ use super::lockout::LockoutPolicy;
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// A source with fewer guesses than this is not blocked on its own, so the user may mistype twice while an attacker
 /// guesses from another source.
-pub(crate) const GUESSES_OF_GUESSER: u8 = 3;
+pub(crate) const GUESSES_OF_ATTACKER: u8 = 3;
 
 /// The long-term average number of guesses per day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub fn through_soft_lockout(policy: &LockoutPolicy, reserve: u32, extra_guesses:
     let slow = policy.window.map_or(0, |window| in_a_day(threshold, window));
     let with_extra = |extra: u32| in_a_day(threshold + 1 + u64::from(extra) + forwarded_later, lock_time).max(slow);
     GuessRate {
-        one_address: with_extra((extra_guesses / 2).max(GUESSES_OF_GUESSER.into()).min(extra_guesses)),
+        one_address: with_extra((extra_guesses / 2).max(GUESSES_OF_ATTACKER.into()).min(extra_guesses)),
         many_addresses: with_extra(extra_guesses),
     }
 }

@@ -135,7 +135,7 @@ impl Kind {
 
     /// Returns true if a disabled or expired account gets the same answer for every password, and incorrect passwords
     /// count as failures.
-    pub(crate) fn counts_while_barred(self) -> bool {
+    pub(crate) fn counts_while_locked_or_disabled(self) -> bool {
         match self {
             Self::OpenDj => true,
             Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa | Self::ActiveDirectory => false,
@@ -143,7 +143,7 @@ impl Kind {
     }
 
     /// Returns true if the password of a disabled or expired account is neither checked nor counted.
-    pub(crate) fn ignores_passwords_while_barred(self) -> bool {
+    pub(crate) fn ignores_passwords_while_locked_or_disabled(self) -> bool {
         match self {
             Self::OpenLdap | Self::DirectoryServer389 | Self::FreeIpa => true,
             Self::OpenDj | Self::ActiveDirectory => false,

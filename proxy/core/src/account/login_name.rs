@@ -24,7 +24,7 @@ impl LoginName {
         (!forms.is_empty()).then_some(Self(forms))
     }
 
-    /// Returns the names with a domain for which [`Self::owner`] finds this entry.
+    /// Returns the names with a domain for which [`Self::user`] finds this entry.
     pub(super) fn all_of(entry: &Entry, directory: &Directory) -> Vec<String> {
         let mut names: Vec<String> = entry.text("userPrincipalName").map(str::to_owned).into_iter().collect();
         if let Some(user) = entry.text("sAMAccountName") {
@@ -42,7 +42,7 @@ impl LoginName {
         }))
     }
 
-    /// Returns the attributes that [`Self::owner`] compares.
+    /// Returns the attributes that [`Self::user`] compares.
     pub(super) fn attributes(&self) -> impl Iterator<Item = &'static str> {
         self.0.iter().filter_map(|form| match form {
             NameForm::Value(attribute, _) => Some(*attribute),
@@ -52,15 +52,15 @@ impl LoginName {
     }
 
     /// Returns the account that the directory resolves the name to.
-    pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
+    pub fn user<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         self.0.iter().find_map(|form| found.iter().find(|entry| form.fits(entry)))
     }
 
-    /// Like [`Self::owner`], for entries that the directory has matched with [`Self::filter`]. Windows also ignores
+    /// Like [`Self::user`], for entries that the directory has matched with [`Self::filter`]. Windows also ignores
     /// accents, so an entry that it has matched counts even if our own comparison fails.
-    pub fn owner_among_matches<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
+    pub fn user_among_matches<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         let is_whole = self.0.iter().all(|form| !matches!(form, NameForm::Path(_)));
-        self.owner(found).or(found.first().filter(|_| is_whole))
+        self.user(found).or(found.first().filter(|_| is_whole))
     }
 }
 
@@ -217,7 +217,7 @@ mod tests {
             ("corp.example/R\\/D\nalice", alice, None),
             ("corp.example/Users/alice", None, None),
         ] {
-            for (is_samba, owner) in [(false, at_windows), (true, at_samba)] {
+            for (is_samba, user) in [(false, at_windows), (true, at_samba)] {
                 let suffixes = if is_samba { Vec::new() } else { vec!["suffix.example".to_owned()] };
                 let domain = Domain {
                     dns: "corp.example".to_owned(),
@@ -226,8 +226,8 @@ mod tests {
                     is_samba,
                     ..Domain::default()
                 };
-                let found = LoginName::parse(name, &domain).and_then(|name| name.owner(&found));
-                assert_eq!(found.map(|entry| entry.dn.as_str()), owner, "{name:?} {is_samba}");
+                let found = LoginName::parse(name, &domain).and_then(|name| name.user(&found));
+                assert_eq!(found.map(|entry| entry.dn.as_str()), user, "{name:?} {is_samba}");
             }
         }
     }

@@ -121,7 +121,7 @@ impl People {
     }
 
     /// Returns the search for the user with this bind name, or `None` if the name does not belong to this directory.
-    pub fn owner_of(&self, name: &str, directory: &Directory) -> Option<OwnerSearch> {
+    pub fn user_of(&self, name: &str, directory: &Directory) -> Option<UserSearch> {
         let (mut searches, name) = match Lookup::of(name.as_bytes(), directory)? {
             Lookup::Entry(search) => (vec![search], None),
             Lookup::Name { searches, name } => (searches, Some(name)),
@@ -129,7 +129,7 @@ impl People {
         for search in &mut searches {
             search.attributes = self.attributes(directory);
         }
-        Some(OwnerSearch { searches, name })
+        Some(UserSearch { searches, name })
     }
 
     /// Returns the user that an entry describes.
@@ -182,16 +182,16 @@ impl People {
 }
 
 /// The search for the user with a given bind name.
-pub struct OwnerSearch {
+pub struct UserSearch {
     pub searches: Vec<Search>,
     /// An Active Directory name, which may match other entries besides the user's.
     name: Option<LoginName>,
 }
 
-impl OwnerSearch {
-    pub fn owner<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
+impl UserSearch {
+    pub fn user<'e>(&self, found: &'e [Entry]) -> Option<&'e Entry> {
         match &self.name {
-            Some(name) => name.owner(found),
+            Some(name) => name.user(found),
             None => found.first(),
         }
     }
@@ -293,7 +293,7 @@ mod tests {
         assert_eq!(names, [&["uid=amoreau,dc=corp"][..], &with_domain, &["amoreau"]].concat());
         let (people, found) = (People::from(&config::People::default()), [entry]);
         for name in with_domain {
-            assert!(people.owner_of(name, &directory).unwrap().owner(&found).is_some(), "{name}");
+            assert!(people.user_of(name, &directory).unwrap().user(&found).is_some(), "{name}");
         }
     }
 

@@ -176,8 +176,10 @@ pub enum LockEnd {
 impl AccountState {
     /// Returns true if the directory rejects every password alike, and counts no failure.
     pub(crate) fn checks_no_password(&self) -> bool {
-        let is_barred = matches!(self.status, AccountStatus::Disabled | AccountStatus::Expired | AccountStatus::NotNow);
-        self.lock.is_in_force() || (is_barred && self.directory.ignores_passwords_while_barred())
+        let is_locked_or_disabled =
+            matches!(self.status, AccountStatus::Disabled | AccountStatus::Expired | AccountStatus::NotNow);
+        self.lock.is_in_force()
+            || (is_locked_or_disabled && self.directory.ignores_passwords_while_locked_or_disabled())
     }
 
     /// Returns true if the entry looks locked only under an assumed threshold.

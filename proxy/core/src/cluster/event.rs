@@ -161,8 +161,8 @@ pub enum NodeEffect<S> {
         /// False if the time limit for joining passed first.
         complete: bool,
     },
-    /// Read `Node::owners` again.
-    OwnersChanged,
+    /// Read `Node::coordinators` again.
+    CoordinatorsChanged,
     /// Read `Node::members` again.
     MembersChanged,
     /// The other members have processed all facts, or the time for it has passed. The process may end.

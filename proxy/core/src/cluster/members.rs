@@ -77,7 +77,7 @@ impl Member {
 
     /// Returns the connection to the member if it can coordinate names, which requires that it is serving and
     /// responsive.
-    pub(crate) fn owner_channel(&self, mine: &KeyIds) -> Option<LinkId> {
+    pub(crate) fn coordinator_channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.channel(mine).filter(|_| self.phase == MemberPhase::Joined && !self.unresponsive)
     }
 }

@@ -2,12 +2,12 @@
 //! once.
 //!
 //! [`node`] makes all decisions: events in, effects out ([`event`]). [`message`] defines what members send and [`wire`]
-//! encodes it, [`members`] tracks the other members, and [`owners`] assigns each name to one of them.
+//! encodes it, [`members`] tracks the other members, and [`coordinators`] assigns each name to one of them.
 
+pub mod coordinators;
 pub mod event;
 pub mod members;
 pub mod message;
 pub mod node;
-pub mod owners;
 pub mod waiter;
 pub mod wire;

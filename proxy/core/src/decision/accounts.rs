@@ -102,7 +102,7 @@ pub struct Accounts {
     cached: OnceLock<Box<[Mutex<Option<LastRead>>]>>,
     bucket_count: usize,
     /// For each account with a blocked source, the time at which to read it again.
-    stop_checks: Mutex<HashMap<AccountId, Tick>>,
+    block_checks: Mutex<HashMap<AccountId, Tick>>,
     pub(super) locked: LockedAccounts,
 }
 
@@ -116,8 +116,8 @@ pub(super) struct LastRead {
     pub(super) threshold: Threshold,
     /// True if this read has failed temporarily.
     was_late: bool,
-    /// True if this read has left no attempt for a stale password. See [`Accounts::hold_stale_back`].
-    pub(super) holds_stale_back: bool,
+    /// True if this read has left no attempt for a stale password. See [`Accounts::throttle_stale`].
+    pub(super) throttles_stale: bool,
     /// See [`decide::age_of_reset`].
     pub(super) age_of_reset: Option<Duration>,
     pub(super) at: Tick,
@@ -136,7 +136,7 @@ impl LastRead {
         let Some(current_version) = self.current_version.filter(|_| self.is_within(within, now)) else {
             return Some(false);
         };
-        current_version.holds(version).or(self.holds_stale_back.then_some(true))
+        current_version.holds(version).or(self.throttles_stale.then_some(true))
     }
 
     /// Returns true if the password was reset after a bind that was sent at `sent`.
@@ -163,7 +163,12 @@ impl Default for Accounts {
 
 impl Accounts {
     pub(super) fn with_buckets(bucket_count: usize) -> Self {
-        Self { cached: OnceLock::new(), bucket_count, stop_checks: Mutex::default(), locked: LockedAccounts::default() }
+        Self {
+            cached: OnceLock::new(),
+            bucket_count,
+            block_checks: Mutex::default(),
+            locked: LockedAccounts::default(),
+        }
     }
 
     #[inline]
@@ -247,7 +252,7 @@ impl Accounts {
             current_version,
             threshold,
             was_late: matches!(read.found, Found::Late),
-            holds_stale_back: false,
+            throttles_stale: false,
             age_of_reset: read.state().and_then(decide::age_of_reset),
             at: now,
             policy_due_at,
@@ -258,9 +263,9 @@ impl Accounts {
     /// Records that the account has no attempt left for a stale password. The cache then rejects that password for as
     /// long as this read is used, although its TTL has expired. Otherwise, a phone that keeps sending it would cause a
     /// read with each attempt.
-    pub(super) fn hold_stale_back(&self, name: &NameKey) {
+    pub(super) fn throttle_stale(&self, name: &NameKey) {
         if let Some(cached) = self.bucket(name).lock().as_mut().filter(|cached| cached.name == *name) {
-            cached.holds_stale_back = true;
+            cached.throttles_stale = true;
         }
     }
 
@@ -278,13 +283,13 @@ impl Accounts {
     }
 
     /// Returns true if it is time to read an account that has a blocked source.
-    pub(super) fn is_stop_check_due(&self, account: AccountId, now: Tick) -> bool {
-        self.stop_checks.lock().get(&account).is_none_or(|due| now >= *due)
+    pub(super) fn is_block_check_due(&self, account: AccountId, now: Tick) -> bool {
+        self.block_checks.lock().get(&account).is_none_or(|due| now >= *due)
     }
 
     /// Notes that an account with a blocked source has just been read, and need not be read again for `interval`.
-    pub(super) fn note_stop_check(&self, account: AccountId, interval: Duration, now: Tick) {
-        let mut checks = self.stop_checks.lock();
+    pub(super) fn note_block_check(&self, account: AccountId, interval: Duration, now: Tick) {
+        let mut checks = self.block_checks.lock();
         if checks.len() == checks.capacity() {
             checks.retain(|_, due| now < *due);
         }
@@ -318,7 +323,7 @@ impl Accounts {
 impl Clone for Accounts {
     fn clone(&self) -> Self {
         let cached: Box<[_]> = self.all_buckets().iter().map(|bucket| Mutex::new(*bucket.lock())).collect();
-        let stop_checks = Mutex::new(self.stop_checks.lock().clone());
-        Self { cached: cached.into(), bucket_count: self.bucket_count, stop_checks, locked: self.locked.clone() }
+        let block_checks = Mutex::new(self.block_checks.lock().clone());
+        Self { cached: cached.into(), bucket_count: self.bucket_count, block_checks, locked: self.locked.clone() }
     }
 }

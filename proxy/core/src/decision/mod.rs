@@ -10,7 +10,7 @@
 
 pub mod account_lock;
 mod accounts;
-pub mod ask_owner;
+pub mod ask_coordinator;
 #[cfg(test)]
 mod exhaustive;
 pub mod flow;

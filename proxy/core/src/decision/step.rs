@@ -8,7 +8,7 @@ use bindproxy_config::SoftLockout;
 
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
-use super::ask_owner::OwnerAnswer;
+use super::ask_coordinator::CoordinatorAnswer;
 use super::login_queue::LoginRate;
 pub use super::login_queue::{SlotResult, Slots};
 use super::unprotected::UnprotectedAttempt;
@@ -110,8 +110,8 @@ pub enum Step<Ticket> {
     /// Wait for the end of an identical bind, or for a turn in a guess limit queue, and report
     /// [`StepResult::Released`].
     AwaitIdentical(Ticket),
-    /// Ask the coordinator of the name ([`super::ask_owner`]), and report [`StepResult::OwnerAnswered`].
-    AskOwner,
+    /// Ask the coordinator of the name ([`super::ask_coordinator`]), and report [`StepResult::CoordinatorAnswered`].
+    AskCoordinator,
     /// Release any earlier lock and slot, pause for `after`, wait for this lock, and report [`StepResult::Locked`] or
     /// [`StepResult::LockedWithoutWaiting`]. Hold it until the flow has ended and its [`Output`] has been passed on, so that the
     /// next holder knows this bind's result.
@@ -149,7 +149,7 @@ pub enum Step<Ticket> {
 pub enum StepResult {
     /// `None` if the other bind took too long.
     Released(Option<Release>),
-    OwnerAnswered(OwnerAnswer),
+    CoordinatorAnswered(CoordinatorAnswer),
     Locked(Result<(), FlowError>),
     /// The lock was free, and the bind still has the connection of its last read.
     LockedWithoutWaiting,
@@ -167,19 +167,19 @@ pub enum RefusalReason {
     Coalesced,
     /// Soft lockout throttles the password. For the first password that is throttled at the current failure count,
     /// `began_at` holds that count.
-    HeldBack { began_at: Option<u32> },
+    Throttled { began_at: Option<u32> },
     /// No account has the name, and the soft lockout refuses such names.
     NoAccount,
     /// The password has failed for many other accounts.
     Sprayed,
     /// The guess limit blocks this source, so every password for the account is rejected.
-    Stopped,
+    Blocked,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FlowError {
     /// The coordinator of the name cannot be reached, and `coordination: Strict` forbids proceeding without it.
-    OwnerUnreachable,
+    CoordinatorUnreachable,
     /// Another bind took too long.
     TimedOut,
     /// It is not known whether a failure would lock the account.

@@ -31,7 +31,8 @@ pub struct Counts {
     /// The binds that the proxy rejected.
     pub refused: u64,
     /// The part of `refused` that was held back.
-    pub held_back: u64,
+    #[serde(rename = "heldBack")]
+    pub throttled: u64,
     /// The binds that the directory rejected.
     pub forwarded: u64,
     /// The part of `forwarded` that came in shadow mode.
@@ -44,12 +45,12 @@ impl Counts {
     fn record(&mut self, failed: Failed) {
         match failed {
             Failed::Here(_) => self.refused += 1,
-            Failed::HeldBack(_) => {
+            Failed::Throttled(_) => {
                 self.refused += 1;
-                self.held_back += 1;
+                self.throttled += 1;
             }
             Failed::Forwarded(_) => self.forwarded += 1,
-            Failed::Barred { passwords: _, is_in_shadow } => {
+            Failed::LockedOrDisabled { passwords: _, is_in_shadow } => {
                 self.forwarded += 1;
                 self.in_shadow += u64::from(is_in_shadow);
             }
@@ -62,9 +63,9 @@ impl Counts {
     }
 
     pub fn add(&mut self, other: Self) {
-        let Self { refused, held_back, forwarded, in_shadow, avoidable } = other;
+        let Self { refused, throttled, forwarded, in_shadow, avoidable } = other;
         self.refused = self.refused.saturating_add(refused);
-        self.held_back = self.held_back.saturating_add(held_back);
+        self.throttled = self.throttled.saturating_add(throttled);
         self.forwarded = self.forwarded.saturating_add(forwarded);
         self.in_shadow = self.in_shadow.saturating_add(in_shadow);
         self.avoidable = self.avoidable.saturating_add(avoidable);
@@ -124,7 +125,7 @@ mod tests {
         days.record(Day(7), Failed::Forwarded(passwords));
         let counts = |day| days.since(Day(day)).map(|(_, counts)| counts).collect::<Vec<_>>();
         assert_eq!(counts(0).len(), MAX_DAYS);
-        let yesterday = Counts { refused: 1, held_back: 0, forwarded: 1, in_shadow: 1, avoidable: 1 };
+        let yesterday = Counts { refused: 1, throttled: 0, forwarded: 1, in_shadow: 1, avoidable: 1 };
         let today = Counts { forwarded: 2, avoidable: 0, ..yesterday };
         assert_eq!(counts(38), [yesterday, today]);
         assert_eq!((Day::of_unix(86_399), Day::of_unix(86_400)), (Day(0), Day(1)));

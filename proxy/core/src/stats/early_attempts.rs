@@ -49,13 +49,16 @@ impl Offender {
             return Some(self);
         }
         let has_unchecked = self.tally.passwords != self.tally.wrong_passwords;
-        let (held_back, barred) = if has_unchecked { (self.tally.held_back, self.tally.barred) } else { (0, 0) };
-        let tally = Tally { forwarded: typos + barred, held_back, barred, ..self.tally };
-        let failures = typos + held_back + barred;
+        let (throttled, locked_or_disabled) =
+            if has_unchecked { (self.tally.throttled, self.tally.locked_or_disabled) } else { (0, 0) };
+        let tally = Tally { forwarded: typos + locked_or_disabled, throttled, locked_or_disabled, ..self.tally };
+        let failures = typos + throttled + locked_or_disabled;
         (failures > 0).then_some(Self { failures: failures + self.overcount, tally, ..self })
     }
 
     fn wrong_binds(&self) -> u64 {
-        (self.failures - self.overcount).saturating_sub(self.tally.held_back).saturating_sub(self.tally.barred)
+        (self.failures - self.overcount)
+            .saturating_sub(self.tally.throttled)
+            .saturating_sub(self.tally.locked_or_disabled)
     }
 }

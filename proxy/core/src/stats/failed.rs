@@ -10,10 +10,12 @@ pub enum Failed {
     /// The proxy rejected the bind, because the directory had rejected its password before.
     Here(PasswordCounter),
     /// The proxy throttled the bind. The directory has not rejected its password, which may be correct.
-    HeldBack(PasswordCounter),
+    #[serde(rename = "HeldBack")]
+    Throttled(PasswordCounter),
     /// The directory rejected the bind for a reason other than an incorrect password, for example because the account
     /// is locked.
-    Barred { passwords: PasswordCounter, is_in_shadow: bool },
+    #[serde(rename = "Barred")]
+    LockedOrDisabled { passwords: PasswordCounter, is_in_shadow: bool },
     /// The directory rejected the bind in shadow mode.
     InShadow {
         passwords: PasswordCounter,
@@ -27,9 +29,11 @@ pub enum Failed {
 pub struct Tally {
     /// The binds that reached the directory.
     pub forwarded: u64,
-    /// The part of `forwarded` that is [`Failed::Barred`].
-    pub barred: u64,
-    pub held_back: u64,
+    /// The part of `forwarded` that is [`Failed::LockedOrDisabled`].
+    #[serde(rename = "barred")]
+    pub locked_or_disabled: u64,
+    #[serde(rename = "held_back")]
+    pub throttled: u64,
     pub passwords: PasswordCounter,
     /// The part of `passwords` that the directory has rejected as incorrect.
     pub wrong_passwords: PasswordCounter,
@@ -44,17 +48,19 @@ impl Tally {
                 Self { forwarded: 1, passwords, wrong_passwords: passwords, ..none }
             }
             Failed::Here(passwords) => Self { passwords, wrong_passwords: passwords, ..none },
-            Failed::HeldBack(passwords) => Self { held_back: 1, passwords, ..none },
-            Failed::Barred { passwords, is_in_shadow: _ } => Self { forwarded: 1, barred: 1, passwords, ..none },
+            Failed::Throttled(passwords) => Self { throttled: 1, passwords, ..none },
+            Failed::LockedOrDisabled { passwords, is_in_shadow: _ } => {
+                Self { forwarded: 1, locked_or_disabled: 1, passwords, ..none }
+            }
         }
     }
 
     #[inline]
     pub fn add(&mut self, other: Self) {
-        let Self { forwarded, barred, held_back, passwords, wrong_passwords } = other;
+        let Self { forwarded, locked_or_disabled, throttled, passwords, wrong_passwords } = other;
         self.forwarded = self.forwarded.saturating_add(forwarded);
-        self.barred = self.barred.saturating_add(barred);
-        self.held_back = self.held_back.saturating_add(held_back);
+        self.locked_or_disabled = self.locked_or_disabled.saturating_add(locked_or_disabled);
+        self.throttled = self.throttled.saturating_add(throttled);
         self.passwords = self.passwords.and(passwords);
         self.wrong_passwords = self.wrong_passwords.and(wrong_passwords);
     }

@@ -49,7 +49,8 @@ struct FailureStreak {
     /// The times at which clients sent the latest failures. Only as many as are needed to prove a lockout are kept.
     sent: VecDeque<Tick>,
     /// The throttled passwords. One of them may be correct.
-    held_back: PasswordCounter,
+    #[serde(rename = "held_back")]
+    throttled: PasswordCounter,
     /// How many of the failures have reached the directory.
     reached: u32,
     /// How many of the failures would have reached the directory in `Enforce` mode.
@@ -199,7 +200,7 @@ impl FailureStreak {
         let new = || Self {
             name: *name,
             sent: VecDeque::new(),
-            held_back: PasswordCounter::NONE,
+            throttled: PasswordCounter::NONE,
             reached: 0,
             unavoidable: 0,
             last: now,
@@ -227,21 +228,21 @@ impl FailureStreak {
     /// threshold, there are enough failures on one side of that login.
     fn needed(&self, policy: &LockoutPolicy) -> usize {
         let threshold = policy.max_failures as usize;
-        if self.held_back == PasswordCounter::NONE { threshold } else { 2 * threshold }
+        if self.throttled == PasswordCounter::NONE { threshold } else { 2 * threshold }
     }
 
     fn count(&mut self, failed: Failed, policy: &LockoutPolicy, now: Tick) {
         let (reached, unavoidable) = match failed {
             Failed::Here(_) => (0, 0),
-            Failed::HeldBack(password) => {
+            Failed::Throttled(password) => {
                 // The user may be retyping the correct password, in which case each attempt would have been a login.
-                if self.held_back.includes(password) {
+                if self.throttled.includes(password) {
                     self.sent.clear();
                 }
-                self.held_back = self.held_back.and(password);
+                self.throttled = self.throttled.and(password);
                 (0, 0)
             }
-            Failed::Forwarded(_) | Failed::Barred { .. } => (1, 1),
+            Failed::Forwarded(_) | Failed::LockedOrDisabled { .. } => (1, 1),
             Failed::InShadow { passwords: _, avoidable } => (1, u32::from(!avoidable)),
         };
         self.reached = self.reached.saturating_add(reached);
@@ -255,9 +256,9 @@ impl FailureStreak {
     }
 
     fn restart(&mut self, locked_until: Tick) {
-        let Self { name: _, sent, held_back, reached, unavoidable, last: _, locked_until: locked } = self;
+        let Self { name: _, sent, throttled, reached, unavoidable, last: _, locked_until: locked } = self;
         sent.clear();
-        *held_back = PasswordCounter::NONE;
+        *throttled = PasswordCounter::NONE;
         (*reached, *unavoidable, *locked) = (0, 0, locked_until);
     }
 }
@@ -316,11 +317,11 @@ mod tests {
 
     #[test]
     fn a_throttled_password_is_treated_as_possibly_correct() {
-        let held_back = |password: u64| Failed::HeldBack(PasswordCounter::one(&Digest([password as u8; 16])));
-        assert_eq!(prevented(&policy(), (0..25).map(|minute| (minute, held_back(1)))), [] as [u64; 0]);
-        let beside_a_phone = (0..25).map(|minute| (minute, if minute % 4 == 0 { held_back(1) } else { HERE }));
+        let throttled = |password: u64| Failed::Throttled(PasswordCounter::one(&Digest([password as u8; 16])));
+        assert_eq!(prevented(&policy(), (0..25).map(|minute| (minute, throttled(1)))), [] as [u64; 0]);
+        let beside_a_phone = (0..25).map(|minute| (minute, if minute % 4 == 0 { throttled(1) } else { HERE }));
         assert_eq!(prevented(&policy(), beside_a_phone), [] as [u64; 0]);
-        assert_eq!(prevented(&policy(), (0..25).map(|minute| (minute, held_back(minute)))), [9]);
+        assert_eq!(prevented(&policy(), (0..25).map(|minute| (minute, throttled(minute)))), [9]);
     }
 
     #[test]

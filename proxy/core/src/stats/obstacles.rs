@@ -18,7 +18,8 @@ const CAPACITY: usize = 4_096;
 #[serde(rename_all = "camelCase")]
 pub enum Obstacle {
     /// The guess limit blocked the bind. All other variants are responses from the directory.
-    Stopped,
+    #[serde(rename = "stopped")]
+    Blocked,
     Locked,
     Disabled,
     AccountExpired,
@@ -43,7 +44,7 @@ pub struct BlockedBind {
     pub obstacle: Obstacle,
     pub at: Tick,
     /// The binds that the guess limit has rejected.
-    pub stopped: u64,
+    pub blocked: u64,
     /// The forwarded binds that the directory has not counted, because the account was already locked.
     pub uncounted: u64,
     /// The last rejection that proved the password correct, as `data 532` does. The store records it as a login.
@@ -56,9 +57,9 @@ pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
 
 impl BlockedBinds {
     pub fn record(&mut self, key: NameKey, name: &[u8], source: Source, obstacle: Obstacle, now: Tick) {
-        let stopped = u64::from(obstacle == Obstacle::Stopped);
+        let blocked = u64::from(obstacle == Obstacle::Blocked);
         if let Some(known) = self.0.get_mut(&(key, source)) {
-            known.stopped += stopped;
+            known.blocked += blocked;
             known.obstacle = obstacle;
             known.at = now;
             return;
@@ -71,7 +72,7 @@ impl BlockedBinds {
         let name = name[..name.len().min(MAX_NAME)].into();
         self.0.insert(
             (key, source),
-            BlockedBind { key, name, source, obstacle, at: now, stopped, uncounted: 0, right_password_at: None },
+            BlockedBind { key, name, source, obstacle, at: now, blocked, uncounted: 0, right_password_at: None },
         );
     }
 
@@ -124,13 +125,13 @@ mod tests {
         for number in 1..=10_000_u64 {
             let key = NameKey(u128::from(number).to_be_bytes());
             binds.record(key, b"x", Source::local(), Obstacle::Locked, Tick(number));
-            binds.record(NameKey([0; 16]), b"hugo", Source::local(), Obstacle::Stopped, Tick(number));
+            binds.record(NameKey([0; 16]), b"hugo", Source::local(), Obstacle::Blocked, Tick(number));
         }
         assert!(binds.list().len() <= CAPACITY);
         binds.expire(Tick(10_000).after(ACTIVE_FOR));
         assert_eq!(
             binds.list().iter().map(|bind| bind.obstacle).collect::<Vec<_>>(),
-            [Obstacle::Stopped, Obstacle::Locked]
+            [Obstacle::Blocked, Obstacle::Locked]
         );
     }
 }

@@ -38,11 +38,11 @@ pub struct Attempted {
     pub listener: Arc<str>,
     pub first: Tick,
     pub last: Tick,
-    /// The total number of binds. Of these, `forwarded` reached the directory, and `held_back` were throttled, although
+    /// The total number of binds. Of these, `forwarded` reached the directory, and `throttled` were throttled, although
     /// their passwords may be correct.
     pub count: u64,
     pub forwarded: u64,
-    pub held_back: u64,
+    pub throttled: u64,
     /// The approximate number of different passwords so far.
     pub passwords: u32,
 }
@@ -87,7 +87,7 @@ struct Reported {
     last_bind: Tick,
     count: u64,
     forwarded: u64,
-    held_back: u64,
+    throttled: u64,
 }
 
 impl Offenders {
@@ -256,11 +256,11 @@ impl Offenders {
 impl Pair {
     fn take_unreported(&mut self, interval: Duration, now: Tick) -> Option<Attempted> {
         let Offender { name, source, listener, failures, overcount, tally, first_seen, last_seen, .. } = &self.offender;
-        let (count, &Tally { forwarded, held_back, passwords, .. }) = (failures - overcount, tally);
+        let (count, &Tally { forwarded, throttled, passwords, .. }) = (failures - overcount, tally);
         if self.reported.is_some_and(|earlier| earlier.count == count || now.since(earlier.at) < interval) {
             return None;
         }
-        let earlier = self.reported.replace(Reported { at: now, last_bind: *last_seen, count, forwarded, held_back });
+        let earlier = self.reported.replace(Reported { at: now, last_bind: *last_seen, count, forwarded, throttled });
         let earlier = earlier.unwrap_or(Reported { last_bind: *first_seen, ..Reported::default() });
         Some(Attempted {
             name: Arc::clone(name),
@@ -270,7 +270,7 @@ impl Pair {
             last: *last_seen,
             count: count - earlier.count,
             forwarded: forwarded - earlier.forwarded,
-            held_back: held_back - earlier.held_back,
+            throttled: throttled - earlier.throttled,
             passwords: passwords.number(count),
         })
     }

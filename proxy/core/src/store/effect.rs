@@ -61,7 +61,7 @@ pub enum StoreEffect {
     /// The last known-good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
     /// An upstream rejected the known-good passwords of several names at once. From now on, it is suspect.
-    UpstreamDistrusted {
+    UpstreamSuspect {
         /// The configured name.
         upstream: Arc<str>,
     },
@@ -107,7 +107,7 @@ impl StoreEffect {
             Self::Recorded(fact) if fact.event.kind == EventKind::FailuresForgotten => Delivery::Reliable,
             Self::Derived(fact) if matches!(**fact, Fact::Name(_)) => Delivery::Reliable,
             Self::Learned { .. } | Self::Recorded(_) | Self::Derived(_) => Delivery::BestEffort,
-            Self::NotRecorded { .. } | Self::UpstreamDistrusted { .. } | Self::UpstreamTrusted { .. } => {
+            Self::NotRecorded { .. } | Self::UpstreamSuspect { .. } | Self::UpstreamTrusted { .. } => {
                 Delivery::LocalOnly
             }
         }
@@ -130,7 +130,7 @@ impl StoreEffect {
             | Self::NotRecorded { .. }
             | Self::Recorded(_)
             | Self::Derived(_)
-            | Self::UpstreamDistrusted { .. }
+            | Self::UpstreamSuspect { .. }
             | Self::UpstreamTrusted { .. }
             | Self::Succeeded { replicate: false, .. }
             | Self::PasswordWasRight { replicate: false, .. } => None,

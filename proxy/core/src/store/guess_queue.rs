@@ -15,7 +15,7 @@ pub(crate) enum Awaited {
     Guesses,
     /// The account read that shows whether a block still applies. If Alice's mail client opens three connections with
     /// her new password, one of them causes that read, and the other two must not be rejected meanwhile.
-    StopCheck,
+    BlockCheck,
     /// The read that finds the account of a name with a known-good password.
     FirstRead,
     /// The cluster lock on an account for which no source is blocked, for example without soft lockout. This queue only
@@ -28,7 +28,7 @@ impl Awaited {
         match self {
             // With a limit of one, every typo would delay the next login to the account.
             Self::Guesses => 2,
-            Self::StopCheck | Self::FirstRead => 1,
+            Self::BlockCheck | Self::FirstRead => 1,
             // Binds beyond this limit go to the directory. With a low limit, six devices that wake up together would
             // lock the account.
             Self::Lock => 32,
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bind_that_stops_waiting_is_skipped_and_releases_no_other_bind() {
+    fn a_bind_that_blocks_waiting_is_skipped_and_releases_no_other_bind() {
         let queues = GuessQueues::new(1);
         let mut places = enter(&queues, &[7, 7, 8, 9, 9]);
         let next = [2, 3, 0, 1].map(|position| queues.leave(places[position].take().unwrap()));

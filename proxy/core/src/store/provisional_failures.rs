@@ -128,7 +128,7 @@ impl<W> BindCache<W> {
             effects.extend(self.withdraw(stored, now));
             effects.extend(in_record.and_then(|fact| self.withdraw_from_record(&fact)));
         }
-        if self.upstreams.with(server, std::mem::take).is_distrusted() {
+        if self.upstreams.with(server, std::mem::take).is_suspect() {
             effects.push(StoreEffect::UpstreamTrusted { upstream: Arc::clone(server) });
         }
         effects

@@ -259,7 +259,7 @@ impl Shift {
             EventKind::LoggedInAs(_)
             | EventKind::Named(_)
             | EventKind::Succeeded { .. }
-            | EventKind::HeldBack { .. }
+            | EventKind::Throttled { .. }
             | EventKind::HoldBegan { .. }
             | EventKind::ChangedUnseen(_)
             | EventKind::FailuresForgotten

@@ -140,16 +140,16 @@ impl<W> BindCache<W> {
         let Credential { name, digest: _, previous, legacy: _ } = lease.credential;
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == VerdictClass::WrongPasswordShort;
-        let is_distrusted = self.distrusts(upstream);
+        let is_suspect = self.suspects(upstream);
         // A suspect server may not have checked the password. If the failure were tied to a password version that does
         // not change, Alice's correct password would be rejected for a day.
         let password_version = match retention.password_version() {
             _ if short => None,
-            Some(version) if is_distrusted => Some(for_ttl(version)),
+            Some(version) if is_suspect => Some(for_ttl(version)),
             version => version,
         };
         let may_be_locked = retention == Retention::AsIfUnknown;
-        let wrong = NewFailure { verdict, short, is_distrusted, may_be_locked, password_version, stamp, ttls };
+        let wrong = NewFailure { verdict, short, is_suspect, may_be_locked, password_version, stamp, ttls };
         let inherited = previous.map_or_else(FromPreviousKey::default, |(name, digest)| {
             self.shards.lock(&name).take_from_previous_key(&name, &digest, lease.sent_at, &wrong, now)
         });
@@ -173,8 +173,8 @@ impl<W> BindCache<W> {
     }
 
     /// Returns whether a directory server is suspect, because it rejects too many known-good passwords.
-    pub fn distrusts(&self, server: &str) -> bool {
-        self.upstreams.is_distrusted(server)
+    pub fn suspects(&self, server: &str) -> bool {
+        self.upstreams.is_suspect(server)
     }
 
     /// Drops the trust state of directory servers that were removed.
@@ -200,14 +200,14 @@ impl<W> BindCache<W> {
                 _ => {}
             }
         }
-        let (change, is_distrusted) = self.upstreams.with(upstream, |trust| {
+        let (change, is_suspect) = self.upstreams.with(upstream, |trust| {
             let change = if was_good { trust.refused_good_password(name, now) } else { None };
-            (change, trust.is_distrusted())
+            (change, trust.is_suspect())
         });
-        if change == Some(TrustChange::Distrusted) {
-            effects.push(StoreEffect::UpstreamDistrusted { upstream: Arc::clone(upstream) });
+        if change == Some(TrustChange::Suspect) {
+            effects.push(StoreEffect::UpstreamSuspect { upstream: Arc::clone(upstream) });
         }
-        if is_distrusted && let Some(expires) = expires {
+        if is_suspect && let Some(expires) = expires {
             self.suspects.note_failure(was_good, expires, ttls, now);
         }
     }

@@ -71,7 +71,7 @@ pub(super) struct NewFailure<'a> {
     /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
     pub(super) short: bool,
     /// Whether the server is suspect, so that a password which fails for the first time gets a second attempt.
-    pub(super) is_distrusted: bool,
+    pub(super) is_suspect: bool,
     /// See [`crate::account::decide::Retention::AsIfUnknown`].
     pub(super) may_be_locked: bool,
     /// The account's password version, if the failure is valid for as long as that does not change.
@@ -177,7 +177,7 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> Vec<StoreEffect> {
         let Credential { name, digest, previous: _, legacy: _ } = lease.credential;
-        let &NewFailure { verdict, short, is_distrusted, may_be_locked, password_version, stamp, ttls } = wrong;
+        let &NewFailure { verdict, short, is_suspect, may_be_locked, password_version, stamp, ttls } = wrong;
         if inherited.late || self.names.is_late(&name, &digest, lease.sent_at) {
             return vec![StoreEffect::NotRecorded { name, reason: NotRecorded::Late }];
         }
@@ -200,7 +200,7 @@ impl<W> Shard<W> {
             _ if last_good => 0,
             Some(level) if short => level,
             Some(level) => level.saturating_add(1),
-            None if short || may_be_new || is_distrusted || may_be_locked => 0,
+            None if short || may_be_new || is_suspect || may_be_locked => 0,
             None => 1,
         };
         let ttl = if short { ttls.first_ttl } else { ttls.of_level(level) };

@@ -88,7 +88,7 @@ impl Selection {
     /// Leaves out the throttled passwords, because they are many and matter only for a moment.
     pub(super) fn has_event(&self, AccountEvent { at, kind }: &AccountEvent) -> bool {
         let stays = kind.never_expires() || self.now.after(FORGOTTEN_SOON) < at.after(EVENT_RETENTION);
-        *at <= self.cut && stays && !kind.is_held_back()
+        *at <= self.cut && stays && !kind.is_throttled()
     }
 
     pub(super) fn has_name(&self, facts: &NameFacts) -> bool {
@@ -127,15 +127,15 @@ pub(super) fn of_event(AccountFact { record_key, event }: &AccountFact) -> u64 {
         EventKind::Failed(failed) => {
             (4 | u64::from(failed.shown_by.map_or(0, |server| server.0)) << 8, failed.presented.password.0)
         }
-        EventKind::HeldBack { presented, tries: _ } => (5, presented.password.0),
+        EventKind::Throttled { presented, tries: _ } => (5, presented.password.0),
         EventKind::HoldBegan { spent } => (6, spent.into()),
         EventKind::ChangedUnseen(version) => (7, version.bits()),
         EventKind::FailuresForgotten => (8, 0),
         EventKind::Changed(version) => (9, version.bits()),
         EventKind::Guesses(count) => (10 | u64::from(count.guesses) << 8, count.member.bits().into()),
-        EventKind::PreventedLock(lock) => (11 | u64::from(lock.has_stopped_all) << 8, lock.until.0),
+        EventKind::PreventedLock(lock) => (11 | u64::from(lock.has_blocked_all) << 8, lock.until.0),
         EventKind::GuessingSource(it) => {
-            (12 | u64::from(it.guesses) << 8 | u64::from(it.was_stopped) << 16, it.source.tag().0.into())
+            (12 | u64::from(it.guesses) << 8 | u64::from(it.was_blocked) << 16, it.source.tag().0.into())
         }
         EventKind::CounterReset => (13, 0),
         EventKind::RefusedAtLock => (14, 0),

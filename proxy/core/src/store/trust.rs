@@ -23,7 +23,7 @@ const MAX_RECENT_RESULTS: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TrustChange {
     /// From now on, the upstream's failures are suspected, see [`super::extra_tries`].
-    Distrusted,
+    Suspect,
     /// The upstream accepts passwords again.
     Trusted,
 }
@@ -54,23 +54,23 @@ struct RecentResult {
 /// It ends when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trust {
-    distrusted: bool,
+    suspect: bool,
     /// The latest result for each name. A name moves to the end when its result changes.
     recent: VecDeque<RecentResult>,
 }
 
 impl Trust {
-    pub(super) fn is_distrusted(&self) -> bool {
-        self.distrusted
+    pub(super) fn is_suspect(&self) -> bool {
+        self.suspect
     }
 
     /// Records that the upstream accepted a password of the name.
     pub(super) fn accepted(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
         self.add_result(RecentResult { name, at: now, refused: false });
-        if !self.distrusted || self.refuses_many() {
+        if !self.suspect || self.refuses_many() {
             return None;
         }
-        self.distrusted = false;
+        self.suspect = false;
         // The old rejections are no evidence for the next outage.
         self.recent.clear();
         Some(TrustChange::Trusted)
@@ -79,15 +79,15 @@ impl Trust {
     /// Records that the upstream rejected a known-good password of the name.
     pub(super) fn refused_good_password(&mut self, name: NameKey, now: Tick) -> Option<TrustChange> {
         self.add_result(RecentResult { name, at: now, refused: true });
-        if self.distrusted || !self.refuses_many() {
+        if self.suspect || !self.refuses_many() {
             return None;
         }
-        self.distrusted = true;
-        Some(TrustChange::Distrusted)
+        self.suspect = true;
+        Some(TrustChange::Suspect)
     }
 
     fn add_result(&mut self, new: RecentResult) {
-        if !self.distrusted {
+        if !self.suspect {
             self.recent.retain(|result| new.at < result.at.after(OUTAGE_WINDOW));
         }
         if let Some(known) = self.recent.iter_mut().find(|result| result.name == new.name) {
@@ -134,8 +134,8 @@ impl TrustByServer {
         then(self.0.lock().entry(Arc::clone(upstream)).or_default())
     }
 
-    pub(super) fn is_distrusted(&self, server: &str) -> bool {
-        self.0.lock().get(server).is_some_and(Trust::is_distrusted)
+    pub(super) fn is_suspect(&self, server: &str) -> bool {
+        self.0.lock().get(server).is_some_and(Trust::is_suspect)
     }
 
     pub(super) fn retain(&self, is_kept: impl Fn(&str) -> bool) {
@@ -158,17 +158,17 @@ mod tests {
     }
 
     /// Feeds results to `trust` and returns the time at which the upstream first became suspect.
-    fn distrusted_at(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
-        let mut distrusted_at = None;
+    fn suspected_at(trust: &mut Trust, events: impl IntoIterator<Item = (u64, u32, bool)>) -> Option<u64> {
+        let mut suspected_at = None;
         for (at, who, refused) in events {
             let change = if refused {
                 trust.refused_good_password(name(who), seconds(at))
             } else {
                 trust.accepted(name(who), seconds(at))
             };
-            distrusted_at = distrusted_at.or((change == Some(TrustChange::Distrusted)).then_some(at));
+            suspected_at = suspected_at.or((change == Some(TrustChange::Suspect)).then_some(at));
         }
-        distrusted_at
+        suspected_at
     }
 
     #[test]
@@ -176,13 +176,13 @@ mod tests {
         // Eight people whose devices log in every few minutes, and two services whose binds always succeed.
         let mut trust = Trust::default();
         let logins = (0..8).map(|who| (who * 20, who as u32, false));
-        assert_eq!(distrusted_at(&mut trust, logins), None);
+        assert_eq!(suspected_at(&mut trust, logins), None);
         let outage = (0..8).flat_map(|who| {
             let at = 200 + who * 20;
             [(at, 100, false), (at, 101, false), (at, who as u32, true)]
         });
-        assert_eq!(distrusted_at(&mut trust, outage), Some(240));
-        assert!(trust.is_distrusted());
+        assert_eq!(suspected_at(&mut trust, outage), Some(240));
+        assert!(trust.is_suspect());
     }
 
     #[test]
@@ -190,19 +190,19 @@ mod tests {
         let mut trust = Trust::default();
         let before = (0..5_000).map(|who| (who / 100, who as u32, false));
         let outage = (0..5_000).map(|who| (50 + who / 100, who as u32, true));
-        assert_eq!(distrusted_at(&mut trust, before.chain(outage)), Some(50));
+        assert_eq!(suspected_at(&mut trust, before.chain(outage)), Some(50));
     }
 
     #[test]
     fn rejections_far_apart_do_not_make_the_server_suspect() {
         let mut trust = Trust::default();
-        assert_eq!(distrusted_at(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
+        assert_eq!(suspected_at(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
     }
 
     #[test]
     fn a_name_counts_once_however_often_it_is_refused() {
         let mut trust = Trust::default();
-        assert_eq!(distrusted_at(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
+        assert_eq!(suspected_at(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
     }
 
     /// Within one morning everyone's password is changed elsewhere, and an old device of each person fails. Each person
@@ -220,21 +220,21 @@ mod tests {
                     (changes || comes).then_some((minute * 60, who, changes))
                 })
             });
-            assert_eq!(distrusted_at(&mut trust, morning), None, "{people} people");
+            assert_eq!(suspected_at(&mut trust, morning), None, "{people} people");
         }
     }
 
     #[test]
     fn a_server_stays_suspect_over_a_quiet_night_until_users_log_in() {
         let mut trust = Trust::default();
-        assert!(distrusted_at(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
+        assert!(suspected_at(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
         let morning = 10 * 3600;
         assert_eq!(trust.accepted(name(100), seconds(morning)), None, "a service");
         assert_eq!(trust.refused_good_password(name(1), seconds(morning)), None);
         assert_eq!(trust.accepted(name(0), seconds(morning + 1)), None);
         assert_eq!(trust.accepted(name(1), seconds(morning + 2)), None);
         assert_eq!(trust.accepted(name(2), seconds(morning + 3)), Some(TrustChange::Trusted));
-        assert!(!trust.is_distrusted());
+        assert!(!trust.is_suspect());
         assert_eq!(trust.refused_good_password(name(1), seconds(morning + 4)), None, "it starts anew");
     }
 }

@@ -69,7 +69,7 @@ impl<W> BindCache<W> {
             // A login resets the guess count. If the saved facts omitted the login entirely, the earlier guesses would
             // count again.
             EventKind::Succeeded { .. } => record.guess_counts().next().map(|_| EventKind::CounterReset),
-            EventKind::HeldBack { .. } => None,
+            EventKind::Throttled { .. } => None,
             EventKind::Failed(_) | EventKind::Changed(_) | EventKind::HoldBegan { .. } if is_before_login => None,
             EventKind::Failed(failed) => {
                 let presented = PresentedPassword { password: blank, ..failed.presented };

@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 
 mod bounds;
-mod distrust;
 mod extra_tries;
 mod leases;
 mod legacy_hashes;
@@ -14,6 +13,7 @@ mod peers;
 mod purges;
 mod refreshes;
 mod rotation;
+mod suspicion;
 mod threads;
 mod ttls;
 mod versions;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::stop::StopReport;
+use super::block::BlockReport;
 
 /// What one directory server says about an account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,17 +68,19 @@ pub struct AccountReport {
     pub lock_hidden: bool,
     /// The failure count at which soft lockout starts to throttle unknown passwords.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_back_from: Option<u32>,
+    #[serde(rename = "heldBackFrom")]
+    pub throttled_from: Option<u32>,
     /// The passwords that soft lockout currently throttles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_back: Option<HeldBack>,
+    #[serde(rename = "heldBack")]
+    pub throttled: Option<Throttled>,
     /// Which of the account's passwords the proxy would reject now. Used only in the human-readable explanation.
     #[serde(skip)]
     pub refusals: Refusals,
     /// The block imposed by the guess limit, based on this server's state. The API response contains only the most
     /// severe block of all servers.
     #[serde(skip)]
-    pub stop: Option<StopReport>,
+    pub block: Option<BlockReport>,
     /// The lockout threshold, if the policy is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_failures: Option<u32>,
@@ -127,7 +129,7 @@ pub struct Refusals {
     pub known: u32,
     pub is_last_login_refused: bool,
     /// True if a password that was never tried would be throttled, at least on its first attempt from some address.
-    pub holds_back_new: bool,
+    pub throttles_unknown: bool,
     /// Set while a password that was never tried would be rejected on its second attempt too.
     pub unknown: Option<Remedy>,
     /// Set if the account has no known-good password, and a password is throttled that the directory has not rejected
@@ -152,7 +154,7 @@ pub enum Remedy {
 /// The passwords that soft lockout throttles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum HeldBack {
+pub enum Throttled {
     /// All passwords except a known-good one.
     Unproven,
     /// Unknown passwords from a source where other passwords have failed, until they are sent again after a pause. One
@@ -160,7 +162,7 @@ pub enum HeldBack {
     Repeated,
 }
 
-impl HeldBack {
+impl Throttled {
     pub fn in_words(self) -> &'static str {
         match self {
             Self::Unproven => "unknown and stale passwords are throttled",

@@ -5,10 +5,10 @@ use bindproxy_core::stats::PasswordCounter;
 use serde::{Deserialize, Serialize};
 
 use super::account::{AccountReport, DirectoryReport};
+use super::block::BlockReport;
 use super::elsewhere::Elsewhere;
 use super::offenders::{Offender, is_zero};
 use super::origin::Origin;
-use super::stop::StopReport;
 use crate::words::counted;
 
 /// The people who match part of a name, or appear in a list. Empty if no name in the list was found.
@@ -69,7 +69,8 @@ pub struct Explanation {
     pub note: Option<String>,
     /// Set while every password is refused from some sources, after too many guesses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stop: Option<StopReport>,
+    #[serde(rename = "stop")]
+    pub block: Option<BlockReport>,
     /// Set if the directory has counted at least two failures more than the members know of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub elsewhere: Option<Elsewhere>,
@@ -134,26 +135,29 @@ pub struct LockedAccounts {
     pub error: Option<String>,
     /// The accounts that the proxies refuse after too many guesses, whether or not the directory has locked them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub stopped: Vec<StoppedAccount>,
+    #[serde(rename = "stopped")]
+    pub blocked: Vec<BlockedAccount>,
     /// True if `stopped` may be incomplete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub more_stopped: bool,
+    #[serde(rename = "moreStopped")]
+    pub more_blocked: bool,
     /// The number of blocked accounts that `stopped` lacks, for example because a restart has lost their names.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub unlisted_stopped: u64,
+    #[serde(rename = "unlistedStopped")]
+    pub unlisted_blocked: u64,
 }
 
 impl LockedAccounts {
     /// Returns true if both lists are empty and known to be complete.
     pub fn has_no_one(&self) -> bool {
-        let Self { accounts, truncated, truncated_by: _, error, stopped, more_stopped, unlisted_stopped: _ } = self;
-        accounts.is_empty() && stopped.is_empty() && error.is_none() && !truncated && !more_stopped
+        let Self { accounts, truncated, truncated_by: _, error, blocked, more_blocked, unlisted_blocked: _ } = self;
+        accounts.is_empty() && blocked.is_empty() && error.is_none() && !truncated && !more_blocked
     }
 
     /// Says which blocked accounts the list lacks.
     pub fn missing_blocks(&self) -> Option<String> {
-        let missing = match self.unlisted_stopped {
-            0 if !self.more_stopped => return None,
+        let missing = match self.unlisted_blocked {
+            0 if !self.more_blocked => return None,
             0 => "Some accounts that bindproxy has blocked after too many guesses may be missing from this list"
                 .to_owned(),
             count => format!(
@@ -168,9 +172,10 @@ impl LockedAccounts {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct StoppedAccount {
+pub struct BlockedAccount {
     pub person: Person,
-    pub stop: StopReport,
+    #[serde(rename = "stop")]
+    pub block: BlockReport,
     pub sentence: String,
 }
 
@@ -213,9 +218,11 @@ pub enum Finding {
     /// The failures that are known here do not explain the lock.
     LockedElsewhere,
     /// Soft lockout or `spraying` throttles passwords that may be correct.
-    HeldBack,
+    #[serde(rename = "heldBack")]
+    Throttled,
     /// After too many guesses, the soft lockout refuses every password from some sources, or from all.
-    Stopped,
+    #[serde(rename = "stopped")]
+    Blocked,
     /// The user must change the password, or the password has expired.
     MustChangePassword,
     Disabled,

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::explain::StoppedAccount;
-use super::stop::StopReport;
+use super::block::BlockReport;
+use super::explain::BlockedAccount;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FlushRequest {
@@ -43,14 +43,14 @@ pub struct FlushReport {
 #[serde(rename_all = "camelCase")]
 pub struct FlushedBlocks {
     /// The blocks that the flush has ended, as they were before it.
-    pub ended: Vec<StopReport>,
+    pub ended: Vec<BlockReport>,
     /// The accounts that are still blocked, whichever name was flushed.
-    pub remaining: Vec<StoppedAccount>,
+    pub remaining: Vec<BlockedAccount>,
     /// True if `remaining` may be incomplete.
     pub more_may_remain: bool,
 }
 
-impl StopReport {
+impl BlockReport {
     /// Says that a flush has ended this block.
     pub fn ended_sentence(&self) -> String {
         format!("Ended the block on logins {}. An attacker can now guess again.", self.place())

@@ -1,6 +1,7 @@
 //! The answers of the JSON API.
 
 mod account;
+mod block;
 mod check;
 mod cluster;
 mod elsewhere;
@@ -14,18 +15,18 @@ mod report;
 mod search;
 mod sprays;
 mod status;
-mod stop;
 
-pub use account::{AccountReport, DirectoryReport, HeldBack, Product, Refusals, Remedy, ServerFacts};
+pub use account::{AccountReport, DirectoryReport, Product, Refusals, Remedy, ServerFacts, Throttled};
 pub use bindproxy_core::account::people::Person;
+pub use block::{BlockReport, BlockedSource};
 pub use check::{CheckFinding, CheckReport, CheckResult};
 pub use cluster::{
     ChangeReport, ClusterReport, Comparison, MemberReport, MemberStanding, MissingMember, MissingReason,
 };
 pub use elsewhere::{Elsewhere, Place};
 pub use explain::{
-    ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation, People,
-    StoppedAccount, Unresolved,
+    BlockedAccount, ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation,
+    People, Unresolved,
 };
 pub use flush::{FlushReport, FlushRequest, FlushedBlocks};
 pub use mode::{Mode, ModeReport};
@@ -41,7 +42,6 @@ pub use sprays::{SprayHit, SprayReport, SprayedPassword};
 pub use status::{
     AccountRecords, BindCounts, CacheReport, EndpointReport, ListenerReport, StatusReport, UpstreamReport,
 };
-pub use stop::{StopReport, StoppedSource};
 
 /// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -35,7 +35,8 @@ pub struct Offender {
     pub suppressed: u64,
     /// The part of `suppressed` whose password the directory had not refused, so that it may be right.
     #[serde(default)]
-    pub held_back: u64,
+    #[serde(rename = "heldBack")]
+    pub throttled: u64,
     /// Binds that were rejected because the source was blocked. They are not part of `suppressed`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub blocked: u64,
@@ -48,7 +49,8 @@ pub struct Offender {
     pub forwarded: u64,
     /// The part of `forwarded` that the directory refused for another reason than the password, such as a lock.
     #[serde(default)]
-    pub barred: u64,
+    #[serde(rename = "barred")]
+    pub locked_or_disabled: u64,
     /// The part of `forwarded` that was certainly sent after the account was locked. Used only in the human-readable
     /// explanation.
     #[serde(skip)]
@@ -69,7 +71,8 @@ pub struct Offender {
     pub is_in_shadow: bool,
     /// True if every bind that the proxy rejected was throttled, and no incorrect password was sent twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub only_held_back: bool,
+    #[serde(rename = "onlyHeldBack")]
+    pub only_throttled: bool,
     /// True if this device's failures caused the account's current lockout. Set only by `explain` and `locked`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub caused_lock: bool,
@@ -148,10 +151,10 @@ impl Offender {
             self.source.clone_from(&other.source);
         }
         self.suppressed = self.suppressed.saturating_add(other.suppressed);
-        self.held_back = self.held_back.saturating_add(other.held_back);
+        self.throttled = self.throttled.saturating_add(other.throttled);
         self.blocked = self.blocked.saturating_add(other.blocked);
         self.uncounted = self.uncounted.saturating_add(other.uncounted);
-        self.barred = self.barred.saturating_add(other.barred);
+        self.locked_or_disabled = self.locked_or_disabled.saturating_add(other.locked_or_disabled);
         self.overcount = self.overcount.saturating_add(other.overcount);
         self.forwarded = self.forwarded.saturating_add(other.forwarded);
         // Passwords are hashed with their name, so the same password under two names looks like two different
@@ -159,7 +162,7 @@ impl Offender {
         let wrong_passwords = self.wrong_passwords().max(other.wrong_passwords());
         self.passwords = self.passwords.max(other.passwords);
         self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
-        self.only_held_back &= other.only_held_back;
+        self.only_throttled &= other.only_throttled;
         self.is_in_shadow |= other.is_in_shadow;
         self.caused_lock |= other.caused_lock;
         self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
@@ -185,7 +188,7 @@ impl Offender {
 
     /// Returns the failed binds whose password the directory has checked. Only they count towards a lock.
     pub fn checked_failures(&self) -> u64 {
-        self.forwarded.saturating_sub(self.barred.max(self.uncounted))
+        self.forwarded.saturating_sub(self.locked_or_disabled.max(self.uncounted))
     }
 
     /// Returns the failed binds that the directory may have counted.
@@ -210,8 +213,8 @@ impl Offender {
 
     pub(super) fn repetitions(&self) -> u64 {
         // A bind at a locked account may have the correct password, unless the only password has been found incorrect.
-        let unchecked = if self.passwords == 1 && self.unchecked_passwords == 0 { 0 } else { self.barred };
-        let wrong_binds = self.certain_failures().saturating_sub(self.held_back).saturating_sub(unchecked);
+        let unchecked = if self.passwords == 1 && self.unchecked_passwords == 0 { 0 } else { self.locked_or_disabled };
+        let wrong_binds = self.certain_failures().saturating_sub(self.throttled).saturating_sub(unchecked);
         // If the number of passwords is not known, assume one incorrect password.
         let has_wrong_password = self.wrong_passwords() > 0 || self.passwords == 0;
         if has_wrong_password { wrong_binds.saturating_sub(self.wrong_passwords().max(1).into()) } else { 0 }

@@ -38,7 +38,8 @@ pub struct DayReport {
     pub refused: u64,
     /// The part of `refused` whose password may be right. Missing if there is none.
     #[serde(default, skip_serializing_if = "is_zero")]
-    pub held_back: u64,
+    #[serde(rename = "heldBack")]
+    pub throttled: u64,
     /// Failed binds that the directory refused.
     pub forwarded: u64,
     /// Lockouts that did not happen because of the cache. Missing if the directory's lockout policy is not known.

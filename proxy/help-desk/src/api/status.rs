@@ -149,7 +149,8 @@ pub struct BindCounts {
     pub spray_refused: u64,
     /// Rejected because their source is blocked after too many guesses.
     #[serde(default)]
-    pub source_stopped: u64,
+    #[serde(rename = "sourceStopped")]
+    pub source_blocked: u64,
     /// Without name and password.
     pub anonymous: u64,
     /// With any SASL mechanism.

@@ -4,7 +4,7 @@ use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, 
 use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
 use bindproxy_core::store::record::Record;
 
-use crate::api::{AccountReport, HeldBack, Product, Refusals, Remedy, ServerFacts, StopReport};
+use crate::api::{AccountReport, BlockReport, Product, Refusals, Remedy, ServerFacts, Throttled};
 use crate::words::rfc3339;
 
 /// What the directories say about an account.
@@ -23,7 +23,7 @@ pub enum Account {
     /// The directory was asked, but has not shown the account.
     Hidden {
         /// A block that began while the account could still be read.
-        stop: Option<StopReport>,
+        block: Option<BlockReport>,
     },
     /// The directory was not asked, because the configuration has no `directory`.
     NotConfigured,
@@ -34,8 +34,8 @@ pub enum Account {
 /// What the proxy does with the passwords of an account now. The default is that it refuses none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
-    held_back_from: Option<u32>,
-    pub(super) held_back: Option<HeldBack>,
+    throttled_from: Option<u32>,
+    pub(super) throttled: Option<Throttled>,
     pub(super) refusals: Refusals,
 }
 
@@ -56,7 +56,7 @@ impl Account {
             spent: one.spent.max(other.spent),
             known: one.known.max(other.known),
             is_last_login_refused: one.is_last_login_refused || other.is_last_login_refused,
-            holds_back_new: one.holds_back_new || other.holds_back_new,
+            throttles_unknown: one.throttles_unknown || other.throttles_unknown,
             unknown: one.unknown.max(other.unknown),
             unrefuted: one.unrefuted.max(other.unrefuted),
             failed: one.failed.max(other.failed),
@@ -66,12 +66,12 @@ impl Account {
 
     /// Returns the block that covers the most sources. A replica that has not received a password change may still show
     /// a block that has ended at the other servers.
-    pub fn stop(&self) -> Option<&StopReport> {
-        if let Self::Hidden { stop } = self {
-            return stop.as_ref();
+    pub fn block(&self) -> Option<&BlockReport> {
+        if let Self::Hidden { block } = self {
+            return block.as_ref();
         }
-        let stops = self.reports().iter().filter_map(|report| report.stop.as_ref());
-        stops.max_by_key(|stop| (stop.all_sources, stop.sources.len()))
+        let blocks = self.reports().iter().filter_map(|report| report.block.as_ref());
+        blocks.max_by_key(|block| (block.all_sources, block.sources.len()))
     }
 
     pub(super) fn product(&self) -> Option<Product> {
@@ -99,14 +99,14 @@ impl Protection {
     /// Evaluates the account with the same judge that decides real binds.
     pub fn of(account: &AccountView<'_>) -> Self {
         let forecast = account.forecast();
-        let held_back = match forecast.unknown.now {
-            Ruling::Send if forecast.has_failing_source && may_be_typing(account.record) => Some(HeldBack::Repeated),
+        let throttled = match forecast.unknown.now {
+            Ruling::Send if forecast.has_failing_source && may_be_typing(account.record) => Some(Throttled::Repeated),
             Ruling::Send => None,
-            Ruling::Refuse(Reason::NotRepeated) => Some(HeldBack::Repeated),
-            Ruling::Refuse(_) => Some(HeldBack::Unproven),
+            Ruling::Refuse(Reason::NotRepeated) => Some(Throttled::Repeated),
+            Ruling::Refuse(_) => Some(Throttled::Unproven),
         };
-        let held_back_from = account.policy().zip(account.reserve).map(|(policy, it)| policy.budget(it));
-        Self { held_back_from, held_back, refusals: refusals(&forecast, account) }
+        let throttled_from = account.policy().zip(account.reserve).map(|(policy, it)| policy.budget(it));
+        Self { throttled_from, throttled, refusals: refusals(&forecast, account) }
     }
 }
 
@@ -115,7 +115,7 @@ impl Protection {
 fn may_be_typing(record: &Record) -> bool {
     match record.last_success() {
         // The record dates a success one tick after its bind was sent.
-        Some(at) => record.held_back().any(|held| held.at.next() >= at && !held.presented.is_stale),
+        Some(at) => record.throttled().any(|held| held.at.next() >= at && !held.presented.is_stale),
         None => record.attempts_since_success().any(|presented| !presented.is_stale),
     }
 }
@@ -132,7 +132,7 @@ fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
         spent: account.spent().unwrap_or(0),
         known: u32::try_from(forecast.known.iter().filter(|it| it.is_refused()).count()).unwrap_or(u32::MAX),
         is_last_login_refused: last_login.is_some_and(|it| it.outlook.now != Ruling::Send),
-        holds_back_new: forecast.unknown.now != Ruling::Send || forecast.has_failing_source,
+        throttles_unknown: forecast.unknown.now != Ruling::Send || forecast.has_failing_source,
         unknown: (!forecast.unknown.now.is_sent_by_second_try()).then(|| remedy(forecast.unknown)),
         unrefuted: unrefuted.map(|it| remedy(it.outlook)).max(),
         failed: failed().map(|it| remedy(it.outlook)).max(),
@@ -147,7 +147,7 @@ impl AccountReport {
     /// Alice has failed three times at DC2, and has since logged in at DC1. DC2 still shows 3 failures, but no password
     /// is throttled because of them.
     pub fn of_spare(self) -> Self {
-        Self { held_back: None, refusals: Refusals::default(), stop: None, ..self }
+        Self { throttled: None, refusals: Refusals::default(), block: None, ..self }
     }
 
     pub fn of(state: &AccountState, protection: Protection) -> Self {
@@ -162,7 +162,7 @@ impl AccountReport {
             Lock::Until(time) => Some(time),
             Lock::Open | Lock::Over | Lock::Permanent | Lock::Hidden => None,
         };
-        let Protection { held_back_from, held_back, refusals } = protection;
+        let Protection { throttled_from, throttled, refusals } = protection;
         let product = match state.directory {
             Kind::OpenLdap => Product::OpenLdap,
             Kind::DirectoryServer389 => Product::DirectoryServer389,
@@ -181,8 +181,8 @@ impl AccountReport {
             password_changed,
             entry_changed,
             failures: state.failures.unwrap_or(0),
-            held_back_from,
-            held_back,
+            throttled_from,
+            throttled,
             refusals,
             max_failures: state.policy.limits().map(|policy| policy.max_failures),
             failures_within_seconds: state.failures_began.map(age),

@@ -72,7 +72,7 @@ impl Failures {
         if old.devices > 0 {
             return Seen::OldPassword(old);
         }
-        let failed = recent.devices.iter().filter(|device| device.forwarded > 0 || !device.only_held_back);
+        let failed = recent.devices.iter().filter(|device| device.forwarded > 0 || !device.only_throttled);
         let ages = failed.map(|device| device.last_seen_seconds_ago);
         let last = ages.chain(recent.remembered.iter().map(|password| password.age_seconds)).min();
         last.map_or(Seen::Nothing(&self.coverage), Seen::Few)

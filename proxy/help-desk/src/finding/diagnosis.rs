@@ -10,7 +10,7 @@ use super::cause::{Cause, Seen};
 use super::external_failures::ExternalFailures;
 use super::failures::Failures;
 use super::last_answer::LastAnswer;
-use crate::api::{AccountReport, Finding, HeldBack, Offender, Refusals, Remedy};
+use crate::api::{AccountReport, Finding, Offender, Refusals, Remedy, Throttled};
 
 /// Why somebody can or cannot log in, with the evidence for it.
 #[derive(Clone, Debug)]
@@ -31,11 +31,11 @@ pub struct Diagnosis<'a> {
 pub(super) enum Case<'a> {
     Open(Seen<'a>),
     Unknown(Unknown<'a>, Seen<'a>),
-    HeldBack { passwords: HeldBack, seen: Seen<'a> },
-    StaleHeldBack(Remedy),
+    Throttled { passwords: Throttled, seen: Seen<'a> },
+    StaleThrottled(Remedy),
     SprayRefused,
     Locked(&'a AccountReport, Cause<'a>),
-    Barred(Bar),
+    LockedOrDisabled(Bar),
     Missing,
     Down,
 }
@@ -84,23 +84,24 @@ impl<'a> Case<'a> {
             Account::Missing => return Self::Missing,
             Account::Down => return Self::Down,
         };
-        let barred = |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Self::Barred(bar));
-        let held_back = |passwords| {
-            let is_held_back = reports.iter().any(|report| report.held_back == Some(passwords));
-            is_held_back.then(|| Self::HeldBack { passwords, seen: failed.seen() })
+        let locked_or_disabled =
+            |bar, has: fn(&AccountReport) -> bool| reports.iter().any(has).then_some(Self::LockedOrDisabled(bar));
+        let throttled = |passwords| {
+            let is_throttled = reports.iter().any(|report| report.throttled == Some(passwords));
+            is_throttled.then(|| Self::Throttled { passwords, seen: failed.seen() })
         };
         // A domain controller counts only its own failures. With its count of 1, a single typo would seem to explain a
         // lockout that took five failures, so the highest counter is used, which is that of the PDC emulator.
         let lock = reports.iter().filter(|report| report.locked).min_by_key(|report| Reverse(report.failures));
-        barred(Bar::Disabled, |report| report.disabled)
+        locked_or_disabled(Bar::Disabled, |report| report.disabled)
             .or_else(|| lock.map(|lock| Self::Locked(lock, failed.cause(lock, account.has_one_server()))))
-            .or_else(|| barred(Bar::AccountExpired, |report| report.account_expired))
-            .or_else(|| barred(Bar::PasswordExpired, |report| report.password_expired))
-            .or_else(|| barred(Bar::MustChangePassword, |report| report.must_change_password))
-            .or_else(|| barred(Bar::NotNow, |report| report.not_now))
-            .or_else(|| held_back(HeldBack::Unproven))
-            .or_else(|| account.refusals().unrefuted.map(Self::StaleHeldBack))
-            .or_else(|| held_back(HeldBack::Repeated))
+            .or_else(|| locked_or_disabled(Bar::AccountExpired, |report| report.account_expired))
+            .or_else(|| locked_or_disabled(Bar::PasswordExpired, |report| report.password_expired))
+            .or_else(|| locked_or_disabled(Bar::MustChangePassword, |report| report.must_change_password))
+            .or_else(|| locked_or_disabled(Bar::NotNow, |report| report.not_now))
+            .or_else(|| throttled(Throttled::Unproven))
+            .or_else(|| account.refusals().unrefuted.map(Self::StaleThrottled))
+            .or_else(|| throttled(Throttled::Repeated))
             .or_else(|| reports.iter().find_map(|report| Some(unknown(Unknown::Unsure(report.unsure.as_ref()?)))))
             .unwrap_or_else(|| {
                 if unread.is_empty() { Self::Open(failed.seen()) } else { unknown(Unknown::Unread(unread)) }
@@ -131,8 +132,8 @@ impl<'a> Diagnosis<'a> {
         if matches!(self.case, Case::Down) {
             return self;
         }
-        let held_back = |passwords| Case::HeldBack { passwords, seen: self.failed.seen() };
-        Self { case: protection.held_back.map_or(self.case, held_back), refusals: protection.refusals, ..self }
+        let throttled = |passwords| Case::Throttled { passwords, seen: self.failed.seen() };
+        Self { case: protection.throttled.map_or(self.case, throttled), refusals: protection.refusals, ..self }
     }
 
     /// Records that the servers do not respond. Binds then hang too, whatever soft lockout would do.
@@ -196,30 +197,32 @@ impl<'a> Diagnosis<'a> {
     /// block.
     pub(super) fn is_refused_by_directory(&self) -> bool {
         match self.case {
-            Case::Locked(..) | Case::Barred(_) | Case::Missing | Case::Down => true,
-            Case::Open(_) | Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => {
-                false
-            }
+            Case::Locked(..) | Case::LockedOrDisabled(_) | Case::Missing | Case::Down => true,
+            Case::Open(_)
+            | Case::Unknown(..)
+            | Case::Throttled { .. }
+            | Case::StaleThrottled(_)
+            | Case::SprayRefused => false,
         }
     }
 
     pub fn finding(&self) -> Finding {
-        if self.account.stop().is_some() && !self.is_refused_by_directory() {
-            return Finding::Stopped;
+        if self.account.block().is_some() && !self.is_refused_by_directory() {
+            return Finding::Blocked;
         }
         match &self.case {
             Case::Open(Seen::Guesses(_)) | Case::Unknown(_, Seen::Guesses(_)) => Finding::Guesses,
             Case::Open(Seen::OldPassword(_)) | Case::Unknown(_, Seen::OldPassword(_)) => Finding::OldPassword,
             Case::Open(Seen::Few(_) | Seen::Nothing(_)) => Finding::NothingWrong,
             Case::Unknown(_, Seen::Few(_) | Seen::Nothing(_)) => Finding::Unknown,
-            Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => Finding::HeldBack,
+            Case::Throttled { .. } | Case::StaleThrottled(_) | Case::SprayRefused => Finding::Throttled,
             Case::Locked(_, Cause::Guesses) => Finding::LockedByGuesses,
             Case::Locked(_, Cause::OldPassword(_)) => Finding::LockedByOldPassword,
             Case::Locked(..) => Finding::LockedElsewhere,
-            Case::Barred(Bar::Disabled) => Finding::Disabled,
-            Case::Barred(Bar::AccountExpired) => Finding::AccountExpired,
-            Case::Barred(Bar::PasswordExpired | Bar::MustChangePassword) => Finding::MustChangePassword,
-            Case::Barred(Bar::NotNow) => Finding::NotNow,
+            Case::LockedOrDisabled(Bar::Disabled) => Finding::Disabled,
+            Case::LockedOrDisabled(Bar::AccountExpired) => Finding::AccountExpired,
+            Case::LockedOrDisabled(Bar::PasswordExpired | Bar::MustChangePassword) => Finding::MustChangePassword,
+            Case::LockedOrDisabled(Bar::NotNow) => Finding::NotNow,
             Case::Missing => Finding::NoAccount,
             Case::Down => Finding::DirectoryDown,
         }
@@ -228,18 +231,18 @@ impl<'a> Diagnosis<'a> {
     /// Returns whether the user can log in with the correct password, or `None` if that is not known or depends on the
     /// application.
     pub fn can_log_in(&self) -> Option<bool> {
-        if let Some(stop) = self.account.stop()
+        if let Some(block) = self.account.block()
             && !self.is_refused_by_directory()
         {
-            return stop.all_sources.then_some(false);
+            return block.all_sources.then_some(false);
         }
         match self.case {
             Case::Open(..) => Some(true),
-            Case::Unknown(..) | Case::HeldBack { .. } | Case::StaleHeldBack(_) | Case::SprayRefused => None,
+            Case::Unknown(..) | Case::Throttled { .. } | Case::StaleThrottled(_) | Case::SprayRefused => None,
             // A name that has logged in without an account may be a root DN.
             Case::Missing => self.failed.last_login.is_none().then_some(false),
             Case::Locked(lock, _) if lock.lock_may_be_over => None,
-            Case::Locked(..) | Case::Barred(_) | Case::Down => Some(false),
+            Case::Locked(..) | Case::LockedOrDisabled(_) | Case::Down => Some(false),
         }
     }
 }

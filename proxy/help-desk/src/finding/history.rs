@@ -15,12 +15,12 @@ pub struct History {
     pub refused_at_lock: Option<Duration>,
     /// The time since a login. A login that follows a failure is always recorded, but later ones need not be.
     pub last_success: Option<Duration>,
-    pub held_back: Vec<HeldBackPassword>,
+    pub throttled: Vec<ThrottledPassword>,
 }
 
 /// A password that the soft lockout has throttled, and that the directory has neither rejected nor accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeldBackPassword {
+pub struct ThrottledPassword {
     /// The time since the password's last attempt.
     pub age: Duration,
     /// Stops growing at 255.
@@ -35,7 +35,7 @@ impl History {
             let password = PasswordTags { current: held.presented.password, previous: None };
             record.failure(password).is_none() && record.good_password(password).is_none()
         };
-        let held_back = record.held_back().filter(is_untried).map(|held| HeldBackPassword {
+        let throttled = record.throttled().filter(is_untried).map(|held| ThrottledPassword {
             age: now.since(held.at),
             tries: held.tries,
             is_stale: held.presented.is_stale,
@@ -45,7 +45,7 @@ impl History {
             refused_at_lock: record.refused_at_lock().map(|at| now.since(at)),
             // The record dates a success one tick after its bind was sent.
             last_success: record.last_success().map(|at| now.next().since(at)),
-            held_back: held_back.collect(),
+            throttled: throttled.collect(),
         }
     }
 }

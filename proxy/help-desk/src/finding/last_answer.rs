@@ -42,7 +42,7 @@ impl LastAnswer {
             Obstacle::Unknown => {
                 ("of a reason that the entry does not show", "look up the reason in the directory's log")
             }
-            Obstacle::Stopped => return None,
+            Obstacle::Blocked => return None,
         };
         Some(Self { age, said, remedy })
     }

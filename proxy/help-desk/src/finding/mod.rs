@@ -4,6 +4,7 @@
 //! also says what it does not know. Pure.
 
 mod account;
+mod block;
 mod cause;
 mod diagnosis;
 mod elsewhere;
@@ -15,13 +16,12 @@ mod old_passwords;
 mod repeats;
 mod right_after_all;
 mod sentence;
-mod stop;
 mod unlock;
 
 pub use account::{Account, Protection};
 pub use diagnosis::Diagnosis;
 pub use failures::{Coverage, Failures, WrongPassword};
-pub use history::{HeldBackPassword, History};
+pub use history::{History, ThrottledPassword};
 
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use bindproxy_core::store::ShortHash;
 
 use super::failures::{Failures, WrongPassword};
-use super::history::HeldBackPassword;
+use super::history::ThrottledPassword;
 use crate::api::{FEW_PASSWORDS, Offender, Origin, STORED_PASSWORD_TRIES};
 
 /// More repeated passwords than this indicate an attacker who cycles through a list, rather than devices.
@@ -57,8 +57,8 @@ impl<'a> Recent<'a> {
         };
         let once = |(name, passwords): (_, u32)| passwords.saturating_sub(repeated(name).max(cached));
         let wrong = passwords_by_name(&self.remembered).into_iter().map(once).max().unwrap_or(0);
-        let held_back = self.held_back(|held| !held.is_stale).saturating_sub(held_often + 1);
-        self.devices.iter().any(is_guessing) || wrong + held_back > FEW_PASSWORDS
+        let throttled = self.throttled(|held| !held.is_stale).saturating_sub(held_often + 1);
+        self.devices.iter().any(is_guessing) || wrong + throttled > FEW_PASSWORDS
     }
 
     /// Returns true if the directory has refused no more passwords than devices account for.
@@ -107,9 +107,9 @@ impl<'a> Recent<'a> {
     pub(super) fn last_guess_seconds_ago(&self) -> Option<u64> {
         let wrong = self.tried().filter(|password| !keeps_coming(password));
         let wrong = wrong.map(|password| password.last_try_seconds_ago.unwrap_or(password.age_seconds));
-        let held_back = self.all.history.held_back.iter();
-        let held_back = held_back.filter(|held| !held.is_stale && u64::from(held.tries) < STORED_PASSWORD_TRIES);
-        let dated = wrong.chain(held_back.map(|held| held.age.as_secs())).min();
+        let throttled = self.all.history.throttled.iter();
+        let throttled = throttled.filter(|held| !held.is_stale && u64::from(held.tries) < STORED_PASSWORD_TRIES);
+        let dated = wrong.chain(throttled.map(|held| held.age.as_secs())).min();
         // The last attempt of a source may be that of a phone behind the same mail server.
         let has_device = |device: &Offender| {
             device.has_device_among_guesses()
@@ -154,12 +154,12 @@ impl<'a> Recent<'a> {
         // A device that has been fixed counts too: the totals of its address still include its old password, which is
         // not a guess.
         let cached = most_of_one_name(self.all.remembered.iter().filter(|password| is_stored(password)));
-        let held_often = self.held_back(|held| u64::from(held.tries) >= STORED_PASSWORD_TRIES);
+        let held_often = self.throttled(|held| u64::from(held.tries) >= STORED_PASSWORD_TRIES);
         if cached + held_often > MAX_STORED_PASSWORDS { (0, 0) } else { (cached, held_often) }
     }
 
-    fn held_back(&self, is_meant: impl Fn(&HeldBackPassword) -> bool) -> u32 {
-        let recent = self.all.history.held_back.iter().filter(|held| held.age.as_secs() <= self.seconds);
+    fn throttled(&self, is_meant: impl Fn(&ThrottledPassword) -> bool) -> u32 {
+        let recent = self.all.history.throttled.iter().filter(|held| held.age.as_secs() <= self.seconds);
         recent.map(|held| u32::from(is_meant(held))).sum()
     }
 }

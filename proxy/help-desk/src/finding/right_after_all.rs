@@ -35,7 +35,7 @@ impl Diagnosis<'_> {
             (
                 Case::Open(Seen::OldPassword(_))
                 | Case::Unknown(_, Seen::OldPassword(_))
-                | Case::HeldBack { seen: Seen::OldPassword(_), .. },
+                | Case::Throttled { seen: Seen::OldPassword(_), .. },
                 Some(remedy),
             ) => Some(self.advice_after_failure(remedy)),
             (Case::Unknown(unknown, _), _) if unknown.lacks_account() => self.advice_without_account(),
@@ -44,7 +44,7 @@ impl Diagnosis<'_> {
     }
 
     fn advice_after_failure(&self, remedy: Remedy) -> Advice {
-        let is_told = matches!(self.case, Case::HeldBack { .. }) && self.refusals.unknown == Some(Remedy::ResetCount);
+        let is_told = matches!(self.case, Case::Throttled { .. }) && self.refusals.unknown == Some(Remedy::ResetCount);
         let what = if is_told { format!("reset the failure count first. Then {FLUSH}") } else { self.advice(remedy) };
         let text = format!(
             "If the password that failed is correct, for example because the account was temporarily disabled, \

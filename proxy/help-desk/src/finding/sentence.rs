@@ -7,7 +7,7 @@ use super::external_failures::ExternalFailures;
 use super::failures::Coverage;
 use super::old_passwords::{find, on, still_sending, update, with_old_password};
 use super::unlock::Unlock;
-use crate::api::{AccountReport, HeldBack, Place, Product, Remedy};
+use crate::api::{AccountReport, Place, Product, Remedy, Throttled};
 use crate::words::{capitalised, counted, exact_length, length, shortened};
 
 pub(super) const FLUSH: &str = "clear the cached failures (flush)";
@@ -31,9 +31,9 @@ impl Diagnosis<'_> {
 
     fn sentence_with_numbers(&self, who: &str) -> String {
         let numbers = self.external.and_then(ExternalFailures::in_words);
-        if let Some(stop) = self.account.stop() {
+        if let Some(block) = self.account.block() {
             let numbers = numbers.map(|numbers| format!(" {}.", capitalised(&numbers))).unwrap_or_default();
-            return format!("{}{numbers}", self.sentence_of_stop(stop, who));
+            return format!("{}{numbers}", self.sentence_of_block(block, who));
         }
         match (&self.case, numbers) {
             (_, None) => self.sentence_of_case(who),
@@ -60,7 +60,7 @@ impl Diagnosis<'_> {
                     None => present,
                 }
             }
-            Case::HeldBack { passwords, seen } => {
+            Case::Throttled { passwords, seen } => {
                 let after = format!("after {}, bindproxy throttles", counted(self.refusals.spent.into(), "failure"));
                 let unknown = match self.account {
                     Account::Missing => " No account has this name, but it could be a root DN.",
@@ -68,16 +68,16 @@ impl Diagnosis<'_> {
                     _ => " The directory does not say if the account is locked.",
                 };
                 let sentence = match (passwords, self.last_login_passes()) {
-                    (HeldBack::Unproven, false) => {
+                    (Throttled::Unproven, false) => {
                         format!("{who} cannot log in for now: {after} every password to prevent a lockout.")
                     }
-                    (HeldBack::Unproven, true) => {
+                    (Throttled::Unproven, true) => {
                         format!(
                             "{who} cannot log in with a new password: {after} every password except the one used for \
                              the last login."
                         )
                     }
-                    (HeldBack::Repeated, _) => {
+                    (Throttled::Repeated, _) => {
                         format!(
                             "{who} may need two attempts: {after} a new password until it is sent again after a \
                              pause."
@@ -90,7 +90,7 @@ impl Diagnosis<'_> {
                 };
                 sentence + &guesses + unknown
             }
-            Case::StaleHeldBack(_) => format!(
+            Case::StaleThrottled(_) => format!(
                 "{who} may not be able to log in: after {}, bindproxy throttles a password that was used before the \
                  last password change and may still be correct.",
                 counted(self.refusals.spent.into(), "failure")
@@ -105,17 +105,19 @@ impl Diagnosis<'_> {
                 format!("{}, by {}.", locked(who, lock), in_words(cause))
             }
             Case::Locked(lock, cause) => format!("{}. {}.", locked(who, lock), capitalised(&in_words(cause))),
-            Case::Barred(Bar::Disabled) => format!("The account of {who} is disabled."),
-            Case::Barred(Bar::AccountExpired) => format!("The account of {who} has expired."),
-            Case::Barred(Bar::PasswordExpired) => format!("The password of {who} has expired."),
-            Case::Barred(Bar::MustChangePassword) if self.refusals.unknown.is_some() => {
+            Case::LockedOrDisabled(Bar::Disabled) => format!("The account of {who} is disabled."),
+            Case::LockedOrDisabled(Bar::AccountExpired) => format!("The account of {who} has expired."),
+            Case::LockedOrDisabled(Bar::PasswordExpired) => format!("The password of {who} has expired."),
+            Case::LockedOrDisabled(Bar::MustChangePassword) if self.refusals.unknown.is_some() => {
                 format!(
                     "{who} must change the password, but bindproxy throttles the temporary password to prevent a \
                      lockout."
                 )
             }
-            Case::Barred(Bar::MustChangePassword) => format!("{who} must change the password."),
-            Case::Barred(Bar::NotNow) => format!("The directory does not allow {who} to log in at this time."),
+            Case::LockedOrDisabled(Bar::MustChangePassword) => format!("{who} must change the password."),
+            Case::LockedOrDisabled(Bar::NotNow) => {
+                format!("The directory does not allow {who} to log in at this time.")
+            }
             Case::Missing if self.failed.last_login.is_none() => format!("No account has the name {who}."),
             Case::Missing => {
                 format!("A login as {who} has succeeded, but the directory shows no entry for this name.")
@@ -146,15 +148,15 @@ impl Diagnosis<'_> {
 
     /// Returns what to do now, in this order. `places` check passwords without the proxy.
     pub fn next_steps(&self, who: &str, places: &[Place]) -> Vec<String> {
-        let Some(stop) = self.account.stop() else { return self.steps_without_stop(who, places) };
-        let mut steps = self.steps_of_stop(stop, &shortened(who));
+        let Some(block) = self.account.block() else { return self.steps_without_block(who, places) };
+        let mut steps = self.steps_of_block(block, &shortened(who));
         if self.is_refused_by_directory() {
             // The first step for a block is to ask the user, which is also the first step for a lockout caused by
             // guesses.
             if matches!(self.case, Case::Locked(_, Cause::Guesses)) {
                 steps.remove(0);
             }
-            return [self.steps_without_stop(who, places), steps].concat();
+            return [self.steps_without_block(who, places), steps].concat();
         }
         if self.refusals.unknown == Some(Remedy::ResetCount) {
             steps.push(format!(
@@ -182,10 +184,10 @@ impl Diagnosis<'_> {
         }
     }
 
-    fn steps_without_stop(&self, who: &str, places: &[Place]) -> Vec<String> {
+    fn steps_without_block(&self, who: &str, places: &[Place]) -> Vec<String> {
         let mut steps = [self.steps_of_case(who), self.steps_elsewhere(places)].concat();
         match (&self.case, self.refusals.unknown) {
-            (Case::Barred(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy)) => {
+            (Case::LockedOrDisabled(Bar::MustChangePassword | Bar::PasswordExpired), Some(remedy)) => {
                 steps.insert(0, format!("First {}.", self.advice(remedy)));
             }
             // Unlocking comes after the search for the cause, because the cause would lock the account again.
@@ -229,28 +231,28 @@ impl Diagnosis<'_> {
                     [vec![answer.step()], about(seen, who)].concat()
                 }
             },
-            Case::HeldBack { passwords, seen, .. } => {
+            Case::Throttled { passwords, seen, .. } => {
                 let wait = match passwords {
-                    HeldBack::Unproven if self.refusals.unknown == Some(Remedy::ResetCount) => format!(
+                    Throttled::Unproven if self.refusals.unknown == Some(Remedy::ResetCount) => format!(
                         "One more failure would lock the account, so a flush does not help. Instead, {}.",
                         self.reset_count()
                     ),
-                    HeldBack::Unproven if self.account.reports().iter().all(|report| report.failures_hidden) => {
+                    Throttled::Unproven if self.account.reports().iter().all(|report| report.failures_hidden) => {
                         format!(
                             "{}, even after an unlock or a password reset, which bindproxy may not detect. Then ask \
                              {TYPED_TWICE}.",
                             capitalised(FLUSH)
                         )
                     }
-                    HeldBack::Unproven => format!("{}. Then ask {TYPED_TWICE}.", capitalised(FLUSH)),
-                    HeldBack::Repeated => format!("Ask {TYPED_TWICE}."),
+                    Throttled::Unproven => format!("{}. Then ask {TYPED_TWICE}.", capitalised(FLUSH)),
+                    Throttled::Repeated => format!("Ask {TYPED_TWICE}."),
                 };
                 match seen {
                     Seen::Guesses(_) | Seen::OldPassword(_) => [about(seen, who), vec![wait]].concat(),
                     Seen::Few(_) | Seen::Nothing(_) => vec![wait],
                 }
             }
-            Case::StaleHeldBack(remedy) => vec![
+            Case::StaleThrottled(remedy) => vec![
                 format!(
                     "If {who} kept the same password, or tried the new one before it was set, {}.",
                     self.advice(*remedy)
@@ -279,14 +281,16 @@ impl Diagnosis<'_> {
             ],
             Case::Locked(_, Cause::OldPasswordAndElsewhere(old)) => update(old),
             Case::Locked(..) => Vec::new(),
-            Case::Barred(Bar::MustChangePassword) => {
+            Case::LockedOrDisabled(Bar::MustChangePassword) => {
                 one("Until the password is changed, the directory rejects all other operations.")
             }
-            Case::Barred(Bar::PasswordExpired) => {
+            Case::LockedOrDisabled(Bar::PasswordExpired) => {
                 one("Ask the user to change the password, or reset it in the directory.")
             }
-            Case::Barred(Bar::Disabled | Bar::AccountExpired) => one("Only a directory administrator can change that."),
-            Case::Barred(Bar::NotNow) => {
+            Case::LockedOrDisabled(Bar::Disabled | Bar::AccountExpired) => {
+                one("Only a directory administrator can change that.")
+            }
+            Case::LockedOrDisabled(Bar::NotNow) => {
                 one("In the directory, check the account's logon hours, its start date, and any delay after failed \
                      logins.")
             }

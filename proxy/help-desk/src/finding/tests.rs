@@ -4,7 +4,7 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::Digest;
 
 use super::*;
-use crate::api::{AccountReport, Finding, HeldBack, Offender, Place, Product, StopReport, StoppedSource};
+use crate::api::{AccountReport, BlockReport, BlockedSource, Finding, Offender, Place, Product, Throttled};
 
 const HOUR: u64 = 3600;
 
@@ -22,8 +22,8 @@ fn device(suppressed: u64, forwarded: u64, passwords: u32) -> Offender {
 }
 
 /// Returns `device` with the given numbers of throttled binds and unchecked passwords.
-fn held_back(held_back: u64, unchecked_passwords: u32, device: Offender) -> Offender {
-    Offender { held_back, unchecked_passwords, ..device }
+fn throttled(throttled: u64, unchecked_passwords: u32, device: Offender) -> Offender {
+    Offender { throttled, unchecked_passwords, ..device }
 }
 
 fn from(source: &str, device: Offender) -> Offender {
@@ -84,11 +84,15 @@ fn the_sentence_about_an_unlocked_account_describes_its_failures() {
         ("long ago", failed(&[Offender { last_seen_seconds_ago: 48 * HOUR, ..device(900, 1, 1) }], &[]), NOTHING),
         ("again and again", failed(&[device(920, 1, 1)], &[1]), OLD),
         ("under two names", failed(&[device(5, 1, 1), device(5, 1, 1)], &[1, 1]), OLD),
-        ("held back after two typing errors", failed(&[held_back(1, 1, device(1, 2, 3))], &[1, 1]), NOTHING),
-        ("held back again and again", failed(&[held_back(900, 1, device(900, 0, 1))], &[]), NOTHING),
-        ("at a locked account", failed(&[Offender { barred: 4, ..held_back(0, 1, device(0, 4, 1)) }], &[]), NOTHING),
-        ("a phone beside all that", failed(&[held_back(3, 1, device(9, 3, 4))], &[1, 1, 1]), OLD),
-        ("many that are held back", failed(&[held_back(4, 4, device(4, 0, 4))], &[]), GUESSES),
+        ("held back after two typing errors", failed(&[throttled(1, 1, device(1, 2, 3))], &[1, 1]), NOTHING),
+        ("held back again and again", failed(&[throttled(900, 1, device(900, 0, 1))], &[]), NOTHING),
+        (
+            "at a locked account",
+            failed(&[Offender { locked_or_disabled: 4, ..throttled(0, 1, device(0, 4, 1)) }], &[]),
+            NOTHING,
+        ),
+        ("a phone beside all that", failed(&[throttled(3, 1, device(9, 3, 4))], &[1, 1, 1]), OLD),
+        ("many that are held back", failed(&[throttled(4, 4, device(4, 0, 4))], &[]), GUESSES),
         ("many passwords", failed(&[device(2, 3, 5)], &[1, 1, 1]), GUESSES),
         ("from many sources", failed(&["a", "b", "c"].map(once), &[1, 1, 1]), GUESSES),
     ] {
@@ -179,7 +183,7 @@ fn a_record_that_began_after_a_failure_is_reported_as_incomplete() {
 #[test]
 fn no_unlock_is_advised_for_a_disabled_or_expired_account() {
     use bindproxy_core::stats::obstacles::Obstacle;
-    let failed = failed(&[Offender { barred: 1, ..device(0, 1, 1) }], &[]);
+    let failed = failed(&[Offender { locked_or_disabled: 1, ..device(0, 1, 1) }], &[]);
     for obstacle in [Obstacle::Disabled, Obstacle::AccountExpired, Obstacle::PasswordExpired] {
         let diagnosis =
             Diagnosis::of(&Account::NotConfigured, &failed).after_answer(obstacle, Duration::from_secs(120));
@@ -213,14 +217,14 @@ fn the_sentence_about_a_lockout_names_its_cause() {
         ("one that is retried at the lock", failed(&[Offender { uncounted: 7, ..device(0, 8, 1) }], &[]), BOTH),
         (
             "a typing error, then the right password",
-            failed(&[Offender { barred: 5, ..device(0, 6, 2) }], &[1]),
+            failed(&[Offender { locked_or_disabled: 5, ..device(0, 6, 2) }], &[1]),
             ". The failures that bindproxy saw are too few to have caused the lockout.",
         ),
         (
             "logins at the moment of the lock",
             Failures {
                 history: History { refused_at_lock: Some(Duration::from_secs(120)), ..History::default() },
-                ..failed(&[Offender { barred: 5, unchecked_passwords: 1, ..device(0, 5, 1) }], &[])
+                ..failed(&[Offender { locked_or_disabled: 5, unchecked_passwords: 1, ..device(0, 5, 1) }], &[])
             },
             ". Logins through bindproxy failed just as the account was locked, and may or may not be the cause.",
         ),
@@ -302,8 +306,8 @@ fn every_login_obstacle_is_described_by_its_own_sentence() {
             Finding::NotNow,
             "The directory does not allow Alice to log in at this time.",
         ),
-        (account(|it| it.held_back = Some(HeldBack::Unproven)), Finding::HeldBack, "Alice cannot log in for now"),
-        (account(|it| it.held_back = Some(HeldBack::Repeated)), Finding::HeldBack, "Alice may need two attempts"),
+        (account(|it| it.throttled = Some(Throttled::Unproven)), Finding::Throttled, "Alice cannot log in for now"),
+        (account(|it| it.throttled = Some(Throttled::Repeated)), Finding::Throttled, "Alice may need two attempts"),
         (Account::Down, Finding::DirectoryDown, "The directory is down."),
         (Account::Missing, Finding::NoAccount, "No account has the name Alice."),
     ] {
@@ -314,27 +318,27 @@ fn every_login_obstacle_is_described_by_its_own_sentence() {
 }
 
 /// A block of these sources, or of all sources if the list is empty.
-fn stop(sources: &[&str]) -> StopReport {
-    let stopped = |source: &&str| StoppedSource {
+fn block(sources: &[&str]) -> BlockReport {
+    let blocked = |source: &&str| BlockedSource {
         source: (*source).to_owned(),
         source_name: (*source == "10.20.4.17").then(|| "Mail server".to_owned()),
         is_application: false,
         hint: None,
     };
-    StopReport {
+    BlockReport {
         all_sources: sources.is_empty(),
-        sources: sources.iter().map(stopped).collect(),
+        sources: sources.iter().map(blocked).collect(),
         until: "2026-12-22T14:31:00Z".to_owned(),
         remaining_seconds: 1375,
-        ..StopReport::default()
+        ..BlockReport::default()
     }
 }
 
 #[test]
 fn a_block_names_the_whole_ipv6_network_and_an_application_without_its_address() {
-    let mut stop = stop(&["2001:db8:1:2::5", "10.20.4.17"]);
-    stop.sources[1].is_application = true;
-    let account = Account::of(AccountReport { stop: Some(stop), ..AccountReport::default() });
+    let mut block = block(&["2001:db8:1:2::5", "10.20.4.17"]);
+    block.sources[1].is_application = true;
+    let account = Account::of(AccountReport { block: Some(block), ..AccountReport::default() });
     let said = sentence(&account, &failed(&[], &[]));
     assert!(said.starts_with("Alice cannot log in through 2001:db8:1:2::/64 or Mail server for "), "{said}");
     assert!(said.ends_with("Applications at other addresses still work."), "{said}");
@@ -342,16 +346,16 @@ fn a_block_names_the_whole_ipv6_network_and_an_application_without_its_address()
 
 #[test]
 fn a_block_is_reported_first_followed_by_the_state_for_other_applications() {
-    const STOPPED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
+    const BLOCKED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
                            because too many different passwords came from there. Applications at other addresses ";
     let login = Some(Duration::from_secs(HOUR));
-    for (held_back, unsure, last_login, others) in [
+    for (throttled, unsure, last_login, others) in [
         (None, None, None, "still work."),
-        (Some(HeldBack::Repeated), None, login, "still work."),
-        (Some(HeldBack::Repeated), None, None, "still work, but may need two attempts."),
-        (Some(HeldBack::Unproven), None, login, "work only with the password used for the last login."),
+        (Some(Throttled::Repeated), None, login, "still work."),
+        (Some(Throttled::Repeated), None, None, "still work, but may need two attempts."),
+        (Some(Throttled::Unproven), None, login, "work only with the password used for the last login."),
         (
-            Some(HeldBack::Unproven),
+            Some(Throttled::Unproven),
             None,
             None,
             "do not work either: bindproxy throttles every password to prevent a lockout.",
@@ -360,30 +364,30 @@ fn a_block_is_reported_first_followed_by_the_state_for_other_applications() {
     ] {
         let unsure = unsure.map(str::to_owned);
         let account = Account::of(AccountReport {
-            held_back,
+            throttled,
             unsure,
-            stop: Some(stop(&["10.20.4.17"])),
+            block: Some(block(&["10.20.4.17"])),
             ..AccountReport::default()
         });
         let failed = Failures { last_login, ..failed(&[], &[]) };
-        assert_eq!(sentence(&account, &failed), format!("{STOPPED}{others}"));
+        assert_eq!(sentence(&account, &failed), format!("{BLOCKED}{others}"));
         let diagnosis = Diagnosis::of(&account, &failed);
-        assert_eq!((diagnosis.finding(), diagnosis.can_log_in()), (Finding::Stopped, None));
+        assert_eq!((diagnosis.finding(), diagnosis.can_log_in()), (Finding::Blocked, None));
     }
 }
 
 #[test]
 fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
-    for (stop, can_log_in, words) in [
-        (stop(&[]), Some(false), "Alice cannot log in to any application that uses bindproxy for 23 minutes"),
+    for (block, can_log_in, words) in [
+        (block(&[]), Some(false), "Alice cannot log in to any application that uses bindproxy for 23 minutes"),
         (
-            stop(&["a", "local", "c", "d", "e"]),
+            block(&["a", "local", "c", "d", "e"]),
             None,
             "Alice cannot log in through a or the unix socket or c or 2 more for",
         ),
     ] {
         // The second server shows a change that the first one lacks, and both count failures that bypassed the proxy.
-        let reports = vec![AccountReport { stop: Some(stop), ..counting(3) }, counting(3)];
+        let reports = vec![AccountReport { block: Some(block), ..counting(3) }, counting(3)];
         let account = Account::Read { reports, unread: Vec::new() };
         let failed = failed(&[], &[]);
         let diagnosis = Diagnosis::of(&account, &failed);
@@ -397,7 +401,7 @@ fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
 fn a_lockout_is_reported_before_a_block_with_a_note_that_unlocking_keeps_the_block() {
     let account = account(|account| {
         lock(account);
-        account.stop = Some(stop(&["a"]));
+        account.block = Some(block(&["a"]));
     });
     let failed = failed(&[device(0, 3, 3)], &[1, 1, 1]);
     let diagnosis = Diagnosis::of(&account, &failed);
@@ -419,7 +423,7 @@ fn a_lockout_is_reported_before_a_block_with_a_note_that_unlocking_keeps_the_blo
 fn an_unknown_account_state_is_never_reported_as_not_locked() {
     let open = AccountReport::default;
     for account in [
-        Account::Hidden { stop: None },
+        Account::Hidden { block: None },
         Account::NotConfigured,
         Account::Nameless,
         Account::Read { reports: Vec::new(), unread: Vec::new() },
@@ -558,20 +562,20 @@ fn the_steps_for_a_temporary_lockout_offer_waiting_until_it_ends() {
 #[test]
 fn only_the_sources_whose_failures_caused_a_lock_are_marked() {
     let earlier = |device| Offender { first_seen_seconds_ago: 9 * HOUR, ..device };
-    let right_phone = || from("right", Offender { barred: 9, unchecked_passwords: 1, ..device(0, 9, 1) });
+    let right_phone = || from("right", Offender { locked_or_disabled: 9, unchecked_passwords: 1, ..device(0, 9, 1) });
     let old_phone = || from("old", earlier(device(900, 1, 1)));
     let late = || from("late", Offender { first_seen_seconds_ago: 90, ..device(0, 5, 1) });
-    let guesser = |source, guesses: u32| from(source, device(0, guesses.into(), guesses));
+    let attacker = |source, guesses: u32| from(source, device(0, guesses.into(), guesses));
     for (why, failed, expected) in [
         ("elsewhere", failed(&[right_phone(), late()], &[]), &[][..]),
         ("elsewhere, beside an old password", failed(&[old_phone()], &[]), &[]),
-        ("too few", failed(&[guesser("typo", 1)], &[1]), &[]),
-        ("guesses", failed(&[right_phone(), old_phone(), late(), guesser("vpn", 3)], &[1; 3]), &["vpn"]),
-        ("from two sources", failed(&[guesser("vpn", 2), guesser("wiki", 1)], &[1; 3]), &["vpn", "wiki"]),
-        ("for a long time", failed(&[old_phone(), earlier(guesser("vpn", 30))], &[1; 3]), &["vpn"]),
+        ("too few", failed(&[attacker("typo", 1)], &[1]), &[]),
+        ("guesses", failed(&[right_phone(), old_phone(), late(), attacker("vpn", 3)], &[1; 3]), &["vpn"]),
+        ("from two sources", failed(&[attacker("vpn", 2), attacker("wiki", 1)], &[1; 3]), &["vpn", "wiki"]),
+        ("for a long time", failed(&[old_phone(), earlier(attacker("vpn", 30))], &[1; 3]), &["vpn"]),
         (
             "an old password",
-            failed(&[from("old", device(9, 2, 1)), guesser("typo", 1), right_phone()], &[2, 1]),
+            failed(&[from("old", device(9, 2, 1)), attacker("typo", 1), right_phone()], &[2, 1]),
             &["old"],
         ),
     ] {

@@ -86,10 +86,10 @@ fn account_state(account: &AccountReport) -> String {
         failures,
         failures_hidden,
         lock_hidden,
-        held_back_from,
-        held_back,
+        throttled_from,
+        throttled,
         refusals: _,
-        stop: _,
+        block: _,
         max_failures,
         failures_within_seconds: _,
         last_failure_seconds_ago: _,
@@ -116,8 +116,8 @@ fn account_state(account: &AccountReport) -> String {
         1 => "1 failure counted".to_owned(),
         failures => format!("{failures} failures counted"),
     });
-    parts.extend(held_back_from.map(|limit| match held_back {
-        Some(held_back) => held_back.in_words().to_owned(),
+    parts.extend(throttled_from.map(|limit| match throttled {
+        Some(throttled) => throttled.in_words().to_owned(),
         None => format!("unknown passwords are throttled once the count reaches {limit}"),
     }));
     parts.extend(password_changed.as_ref().map(|time| format!("password changed {}", safe(time))));

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bindproxy_terminal::{safe, whole};
 
 use super::layout::{age, facts, list, table};
-use crate::api::{FlushReport, FlushedBlocks, StoppedAccount};
+use crate::api::{BlockedAccount, FlushReport, FlushedBlocks};
 use crate::words::counted;
 
 pub fn flush(report: &FlushReport) -> String {
@@ -72,23 +72,23 @@ fn remaining(blocks: &FlushedBlocks) -> String {
     text + "To end a block, run `bindproxy flush USER`. `flush --all` does not end blocks.\n"
 }
 
-fn row(StoppedAccount { person, stop, sentence: _ }: &StoppedAccount) -> [String; 3] {
-    [safe(&person.login), whole(&stop.place()), age(stop.remaining_seconds)]
+fn row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -> [String; 3] {
+    [safe(&person.login), whole(&block.place()), age(block.remaining_seconds)]
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::{Person, StopReport, StoppedSource};
+    use crate::api::{BlockReport, BlockedSource, Person};
 
     #[test]
     fn the_names_of_blocked_users_and_sources_are_escaped() {
         let evil = "x\u{1b}[2J".to_owned();
-        let source = StoppedSource { source_name: Some(evil.clone()), ..StoppedSource::default() };
-        let stop = StopReport { sources: vec![source], ..StopReport::default() };
+        let source = BlockedSource { source_name: Some(evil.clone()), ..BlockedSource::default() };
+        let block = BlockReport { sources: vec![source], ..BlockReport::default() };
         let person = Person { login: evil, ..Person::default() };
-        let account = StoppedAccount { person, stop: stop.clone(), sentence: String::new() };
-        let blocks = FlushedBlocks { ended: vec![stop], remaining: vec![account], more_may_remain: false };
+        let account = BlockedAccount { person, block: block.clone(), sentence: String::new() };
+        let blocks = FlushedBlocks { ended: vec![block], remaining: vec![account], more_may_remain: false };
         let text = flush(&FlushReport { blocks: Some(blocks), ..FlushReport::default() });
         assert_eq!(text.matches("x\\u{1b}[2J").count(), 3, "{text}");
     }

@@ -179,7 +179,7 @@ mod tests {
                         password_changed: Some(evil.to_owned()),
                         entry_changed: Some(evil.to_owned()),
                         failures: 1,
-                        held_back_from: Some(1),
+                        throttled_from: Some(1),
                         ..AccountReport::default()
                     }),
                     error: None,

@@ -37,7 +37,7 @@ pub(super) fn devices_to_mend(all: &Offenders) -> String {
     let mut devices = Vec::new();
     for sender in Origin::by_password(&all.offenders) {
         let total = sender.total();
-        if sender.repeats() || sender.guesses() || total.held_back > 0 || total.barred > 0 {
+        if sender.repeats() || sender.guesses() || total.throttled > 0 || total.locked_or_disabled > 0 {
             devices.extend(sender.entries().iter().copied().cloned());
         }
     }
@@ -69,20 +69,20 @@ fn suppressed(offender: &Offender) -> String {
         0 => rejected.to_string(),
         _ => format!("{rejected}..{}", offender.suppressed.saturating_add(offender.blocked)),
     };
-    with_held_back(count, offender.held_back)
+    with_throttled(count, offender.throttled)
 }
 
 /// Appends the number of throttled binds to a count of rejected binds.
-pub(super) fn with_held_back(count: String, held_back: u64) -> String {
-    if held_back == 0 { count } else { format!("{count} ({} throttled)", number(held_back)) }
+pub(super) fn with_throttled(count: String, throttled: u64) -> String {
+    if throttled == 0 { count } else { format!("{count} ({} throttled)", number(throttled)) }
 }
 
 /// Appends to the count of forwarded binds how many were rejected only because the account was locked, so that a phone
 /// with the correct password is not blamed.
 fn forwarded(offender: &Offender) -> String {
-    match offender.barred {
+    match offender.locked_or_disabled {
         0 => offender.forwarded.to_string(),
-        barred => format!("{} ({} barred)", offender.forwarded, number(barred)),
+        locked_or_disabled => format!("{} ({} barred)", offender.forwarded, number(locked_or_disabled)),
     }
 }
 

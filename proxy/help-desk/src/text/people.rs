@@ -36,7 +36,7 @@ pub fn people(found: &People) -> String {
 }
 
 pub fn locked(report: &LockedAccounts) -> String {
-    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped: _, unlisted_stopped: _ } =
+    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, more_blocked: _, unlisted_blocked: _ } =
         report;
     let mut text = String::new();
     if let Some(error) = error {
@@ -44,7 +44,7 @@ pub fn locked(report: &LockedAccounts) -> String {
     } else if report.has_no_one() {
         text.push_str("No user is locked out.\n");
     }
-    for account in stopped {
+    for account in blocked {
         let _ = writeln!(text, "{}", whole(&account.sentence));
     }
     for account in accounts {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
-use super::offenders::{devices_to_mend, with_held_back};
+use super::offenders::{devices_to_mend, with_throttled};
 use crate::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::words::{counted, number};
 
@@ -23,10 +23,10 @@ pub fn report(report: &Report) -> String {
         let _ = writeln!(text, "Shadow report, {covered}, {}", shadow_summary(shadow));
     }
     let bound = if *at_least { "at least " } else { "" };
-    let cells = |DayReport { day, refused, held_back, forwarded, lockouts_prevented }: &DayReport| {
+    let cells = |DayReport { day, refused, throttled, forwarded, lockouts_prevented }: &DayReport| {
         let lockouts =
             lockouts_prevented.map_or_else(|| "unknown".to_owned(), |count| format!("{bound}{}", number(count)));
-        let refused = with_held_back(number(*refused), *held_back);
+        let refused = with_throttled(number(*refused), *throttled);
         [if day.is_empty() { period.clone() } else { safe(day) }, refused, number(*forwarded), lockouts]
     };
     let rows: Vec<_> = by_day.iter().chain([total]).map(cells).collect();
@@ -93,7 +93,7 @@ pub fn csv(report: &Report) -> String {
             u64::from(*passwords),
             device.first_seen_seconds_ago,
             device.last_seen_seconds_ago,
-            device.held_back,
+            device.throttled,
         ];
         let _ = write!(text, "{},{}\r\n", texts.join(","), numbers.map(|number| number.to_string()).join(","));
     }
@@ -131,7 +131,7 @@ mod tests {
         let day = |day: &str, refused| DayReport {
             day: day.to_owned(),
             refused,
-            held_back: 0,
+            throttled: 0,
             forwarded: 1,
             lockouts_prevented: Some(3),
         };

@@ -211,7 +211,7 @@ fn decisions(binds: &BindCounts) -> String {
     let refused = [
         (binds.lockout_refused, "throttled by soft lockout"),
         (binds.spray_refused, "rejected as sprayed"),
-        (binds.source_stopped, "blocked after too many guesses"),
+        (binds.source_blocked, "blocked after too many guesses"),
     ];
     let refused = refused.into_iter().filter(|(count, _)| *count > 0).map(|(count, how)| format!("{count} {how}"));
     always.into_iter().chain(refused).collect::<Vec<_>>().join(", ")

@@ -38,14 +38,15 @@ pub(super) fn are_silent(asked: &[Asked]) -> bool {
 /// Asks every upstream, because each server may count failures by itself. Returns nothing if `directory` is not
 /// configured.
 pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
-    let Some(reader) = &lookup.targets.reader else { return Vec::new() };
+    let Some(service_account) = &lookup.targets.service_account else { return Vec::new() };
     let permits = Permits::new(u32::MAX);
     let mut asked = Vec::new();
     for target in lookup.targets.iter() {
         let Some(permit) = permits.try_take() else { continue };
-        let (lookup, target, reader, name) = (lookup.clone(), target.clone(), reader.clone(), name.to_owned());
+        let (lookup, target, service_account, name) =
+            (lookup.clone(), target.clone(), service_account.clone(), name.to_owned());
         let upstream = target.name.to_string();
-        let asking = async move { lookup.account(&target, permit, &reader, &name).await };
+        let asking = async move { lookup.account(&target, permit, &service_account, &name).await };
         asked.push((upstream, tokio::spawn(asking)));
     }
     let mut answers = Vec::with_capacity(asked.len());
@@ -100,7 +101,7 @@ pub(super) fn evidence(
     } else if *search == NameSearch::Complete && !unread.is_empty() && unread.iter().all(is_missing) {
         Account::Missing
     } else {
-        without_state(lookup, Account::Hidden { stop: None })
+        without_state(lookup, Account::Hidden { block: None })
     };
     (account, directories)
 }
@@ -110,7 +111,7 @@ pub(super) fn without_state(lookup: &DirectoryLookup, otherwise: Account) -> Acc
     // A proxy that only relays has no directory that could be down.
     if !lookup.targets.upstreams().is_empty() && lookup.targets.are_all_down() {
         Account::Down
-    } else if lookup.targets.reader.is_none() {
+    } else if lookup.targets.service_account.is_none() {
         Account::NotConfigured
     } else {
         otherwise

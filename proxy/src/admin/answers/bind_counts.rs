@@ -13,7 +13,7 @@ pub fn of(metrics: &Metrics) -> BindCounts {
         coalesced: decided(BindDecision::Coalesced),
         lockout_refused: decided(BindDecision::LockoutRefused),
         spray_refused: decided(BindDecision::SprayRefused),
-        source_stopped: decided(BindDecision::SourceStopped),
+        source_blocked: decided(BindDecision::SourceBlocked),
         anonymous: decided(BindDecision::Anonymous),
         sasl: decided(BindDecision::Sasl),
         unavailable: decided(BindDecision::Unavailable),

@@ -25,7 +25,8 @@ pub(super) struct Blocked {
     pub(super) milliseconds_ago: u64,
     /// Releases up to 0.9.0 do not send this and the next field.
     #[serde(default)]
-    stopped: u64,
+    #[serde(rename = "stopped")]
+    blocked: u64,
     #[serde(default)]
     uncounted: u64,
     /// By the cluster's time.
@@ -38,14 +39,14 @@ pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec
     let now = gate.time().now();
     let latest = gate.blocked_binds().into_iter().filter(is_wanted).take(MAX_LISTED);
     let listed =
-        latest.map(|BlockedBind { key, name, source, obstacle, at, stopped, uncounted, right_password_at }| Blocked {
+        latest.map(|BlockedBind { key, name, source, obstacle, at, blocked, uncounted, right_password_at }| Blocked {
             short_hash: key.short(),
             name: String::from_utf8_lossy(&name).into_owned(),
             source: source.to_string(),
             application: source.application(),
             obstacle,
             milliseconds_ago: milliseconds(now.since(at)),
-            stopped,
+            blocked,
             uncounted,
             right_password_at,
         });
@@ -59,9 +60,9 @@ impl Blocked {
         let short_hash = ShortHash(self.short_hash).to_string();
         let source = SourceKey::new(applications.name(self.application), &self.source);
         for device in devices.iter_mut().filter(|it| it.short_hash == short_hash && it.source_key() == source) {
-            device.blocked = device.blocked.saturating_add(self.stopped);
+            device.blocked = device.blocked.saturating_add(self.blocked);
             device.uncounted = device.uncounted.saturating_add(self.uncounted);
-            if self.obstacle == Obstacle::Stopped {
+            if self.obstacle == Obstacle::Blocked {
                 device.last_seen_milliseconds_ago = device.last_seen_milliseconds_ago.min(self.milliseconds_ago);
                 device.last_seen_seconds_ago = device.last_seen_milliseconds_ago / 1000;
             }

@@ -15,7 +15,7 @@ use crate::upstream::connection::connect::{ConnectError, Dialer};
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::{Permit, Permits};
 use crate::upstream::service_account::search::Found;
-use crate::upstream::service_account::{ReadError, Reader, SearchLimit};
+use crate::upstream::service_account::{ReadError, SearchLimit, ServiceAccount};
 use crate::upstream::silence::Probes;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};
@@ -82,10 +82,10 @@ impl DirectoryLookup {
         &self,
         target: &Arc<Target>,
         permit: Permit,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         name: &str,
     ) -> Result<AccountState, LookupError> {
-        let reading = unpooled_reads::account(&self.dialer, target, permit, reader, name.as_bytes(), LIMIT);
+        let reading = unpooled_reads::account(&self.dialer, target, permit, service_account, name.as_bytes(), LIMIT);
         self.unless_silent(target, reading, || false).await
     }
 
@@ -118,7 +118,7 @@ impl DirectoryLookup {
         searches: impl Fn(&People, &Directory) -> Vec<Search>,
     ) -> Result<(Arc<str>, Found), String> {
         let mut problem = "no directory is up".to_owned();
-        let Some(reader) = &self.targets.reader else {
+        let Some(service_account) = &self.targets.service_account else {
             return Err("add `directory` to the configuration so that bindproxy can read accounts".to_owned());
         };
         let permits = Permits::new(u32::MAX);
@@ -132,9 +132,9 @@ impl DirectoryLookup {
             let is_searching_samba = AtomicBool::new(false);
             let searches = |directory: &Directory| {
                 is_searching_samba.store(directory.domain.is_samba, Ordering::Relaxed);
-                searches(&reader.people, directory)
+                searches(&service_account.people, directory)
             };
-            let asking = unpooled_reads::ask(&self.dialer, target, permit, reader, searches, LIMIT);
+            let asking = unpooled_reads::ask(&self.dialer, target, permit, service_account, searches, LIMIT);
             let answer = self.unless_silent(target, asking, || is_searching_samba.load(Ordering::Relaxed)).await;
             if let Ok(Found { cut_by: Some(limit), .. }) | Err(LookupError::Read(ReadError::Limit(limit))) = &answer {
                 self.log_limit(&target.name, *limit);
@@ -159,14 +159,14 @@ impl DirectoryLookup {
     /// address or name. `spellings` are different ways to write one name.
     pub(crate) async fn exactly(&self, spellings: &[String]) -> Result<Matches, String> {
         let by_bind_name = |people: &People, directory: &Directory| {
-            let owners = spellings.iter().filter_map(|name| people.owner_of(name, directory));
-            owners.flat_map(|owner| owner.searches).collect()
+            let users = spellings.iter().filter_map(|name| people.user_of(name, directory));
+            users.flat_map(|user| user.searches).collect()
         };
         let (_, mut found) = self.ask(by_bind_name).await?;
-        if let Some(reader) = &self.targets.reader {
-            let mut owners = spellings.iter().filter_map(|name| reader.people.owner_of(name, &found.directory));
-            let owner = owners.find_map(|owner| owner.owner(&found.entries).cloned());
-            found.entries = owner.into_iter().collect();
+        if let Some(service_account) = &self.targets.service_account {
+            let mut users = spellings.iter().filter_map(|name| service_account.people.user_of(name, &found.directory));
+            let user = users.find_map(|user| user.user(&found.entries).cloned());
+            found.entries = user.into_iter().collect();
         }
         if found.entries.is_empty() {
             (_, found) = self.ask(|people, directory| people.called(spellings, directory)).await?;
@@ -177,9 +177,9 @@ impl DirectoryLookup {
     /// Finds everybody whose bind name, login, mail address or name is one of `names`.
     pub(crate) async fn with_any_name(&self, names: &[String]) -> Result<Vec<Person>, String> {
         let (by_bind_name, by_attribute) =
-            tokio::join!(self.owners(names), self.ask(|people, directory| people.called(names, directory)));
-        let owners = by_bind_name?.into_iter().map(|(_, person)| person);
-        Ok(owners.chain(self.with_persons(by_attribute?.1.entries).into_iter().map(|(_, person)| person)).collect())
+            tokio::join!(self.users(names), self.ask(|people, directory| people.called(names, directory)));
+        let users = by_bind_name?.into_iter().map(|(_, person)| person);
+        Ok(users.chain(self.with_persons(by_attribute?.1.entries).into_iter().map(|(_, person)| person)).collect())
     }
 
     /// Finds people by the parts of their names.
@@ -197,28 +197,28 @@ impl DirectoryLookup {
 
     /// Returns the user of each bind name that has one. With each user come the usual bind names of the account, such
     /// as its DN, and the name that was asked for.
-    pub(crate) async fn owners(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
+    pub(crate) async fn users(&self, names: &[String]) -> Result<Vec<(Vec<String>, Person)>, String> {
         let searches = |people: &People, directory: &Directory| {
-            let owners = names.iter().filter_map(|name| people.owner_of(name, directory));
-            owners.flat_map(|owner| owner.searches).collect()
+            let users = names.iter().filter_map(|name| people.user_of(name, directory));
+            users.flat_map(|user| user.searches).collect()
         };
         let (_, Found { directory, entries, counts, .. }) = self.ask(searches).await?;
-        let Some(reader) = &self.targets.reader else { return Ok(Vec::new()) };
+        let Some(service_account) = &self.targets.service_account else { return Ok(Vec::new()) };
         // The entries of all searches come in one list, and `counts` says how many of them each search has found.
         let (mut entries, mut counts) = (entries.into_iter(), counts.into_iter());
-        let with_owner = |name: &String| {
-            let search = reader.people.owner_of(name, &directory)?;
+        let with_user = |name: &String| {
+            let search = service_account.people.user_of(name, &directory)?;
             let found: Vec<Entry> = entries.by_ref().take(counts.by_ref().take(search.searches.len()).sum()).collect();
-            let entry = search.owner(&found)?;
-            Some(([bind_names(entry, &directory), vec![name.clone()]].concat(), reader.people.person(entry)))
+            let entry = search.user(&found)?;
+            Some(([bind_names(entry, &directory), vec![name.clone()]].concat(), service_account.people.person(entry)))
         };
-        Ok(names.iter().filter_map(with_owner).collect())
+        Ok(names.iter().filter_map(with_user).collect())
     }
 
     pub(crate) fn with_persons(&self, entries: Vec<Entry>) -> Vec<(Entry, Person)> {
-        let Some(reader) = &self.targets.reader else { return Vec::new() };
+        let Some(service_account) = &self.targets.service_account else { return Vec::new() };
         let with_person = |entry| {
-            let person = reader.people.person(&entry);
+            let person = service_account.people.person(&entry);
             (entry, person)
         };
         entries.into_iter().map(with_person).collect()

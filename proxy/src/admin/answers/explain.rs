@@ -17,7 +17,7 @@ use bindproxy_help_desk::words::shortened;
 
 use super::accounts::{self, Locked, LockedEntry};
 use super::name_search::NameSearch;
-use super::next_bind::{Basis, describe_stop, shadow_listeners};
+use super::next_bind::{Basis, describe_block, shadow_listeners};
 use super::pasted::Pasted;
 use super::query::{Hex, Query, Wanted};
 use super::records::{Recorded, Sought};
@@ -70,13 +70,13 @@ impl Api {
             device.person = device.person.take().or_else(|| person.clone());
         }
 
-        let described = |mut stop| {
-            hints::describe_stop(&mut stop, &self.settings.load(), person.as_ref(), first);
-            stop
+        let described = |mut block| {
+            hints::describe_block(&mut block, &self.settings.load(), person.as_ref(), first);
+            block
         };
         let report_of = |state: &AccountState, server: &str| {
             let report = self.account_report(state, server, last_login);
-            AccountReport { stop: report.stop.map(described), ..report }
+            AccountReport { block: report.block.map(described), ..report }
         };
         // A name that has logged in gets a more precise answer.
         let is_unknown_name = person.is_none() && accounts::id(&asked).is_none() && last_login.is_none();
@@ -88,9 +88,11 @@ impl Api {
             return Err(Unresolved::Nobody { similar });
         }
         let bases = self.bases(&asked, keys);
-        if let Account::Hidden { stop } = &mut account {
-            *stop =
-                bases.iter().find_map(|basis| self.stop_report(self.judge(basis, last_login)?.stop()?)).map(described);
+        if let Account::Hidden { block } = &mut account {
+            *block = bases
+                .iter()
+                .find_map(|basis| self.block_report(self.judge(basis, last_login)?.block()?))
+                .map(described);
         }
         let next_try = |cached: &CachedAttempt| self.next_try(cached, &bases, last_login);
         let mut merged = merge_explain::merged(first, keys.first().map_or(0, NameKey::short), &answers, now, next_try);
@@ -132,8 +134,8 @@ impl Api {
             diagnosis = diagnosis.after_spray_refusal();
         }
         let has_no_account = account == Account::Missing && !merged.known_good;
-        let next = match account.stop() {
-            Some(stop) => describe_stop(stop),
+        let next = match account.block() {
+            Some(block) => describe_block(block),
             None => {
                 let next = self.describe_next_bind(&merged.entries, diagnosis.refusals, last_login, has_no_account);
                 if !is_known && next.is_unrestricted {
@@ -187,8 +189,8 @@ impl Api {
             merge_explain::last_login(&answers.views, right_password_at).map(|age| age.as_secs());
         // Without the name, the account cannot be read, so soft lockout may be throttling passwords without this answer
         // showing it.
-        let holds_back_new = self.settings.load().config.soft_lockout.is_some();
-        let refusals = Refusals { holds_back_new, ..Refusals::default() };
+        let throttles_unknown = self.settings.load().config.soft_lockout.is_some();
+        let refusals = Refusals { throttles_unknown, ..Refusals::default() };
         merged.next = self.describe_next_bind(&merged.entries, refusals, None, false).description;
         let (coverage, history) = (found.coverage, History::default());
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, coverage, history };
@@ -219,8 +221,8 @@ impl Api {
             let last_login = cached.and_then(|cached| cached.last_good);
             let failures = Failures { devices, remembered, last_login, coverage, history: self.history(sought.id) };
             let mut account = self.account_report(&state, &upstream, last_login);
-            if let Some(stop) = &mut account.stop {
-                hints::describe_stop(stop, &self.settings.load(), Some(&person), &person.dn);
+            if let Some(block) = &mut account.block {
+                hints::describe_block(block, &self.settings.load(), Some(&person), &person.dn);
             }
             let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
             let diagnosis = Diagnosis::of(&evidence, &failures);
@@ -266,9 +268,10 @@ impl Api {
         let basis = self.basis_of_account(state, server);
         let judge = self.judge(&basis, last_login);
         let mut report = AccountReport::of(state, judge.as_ref().map(Protection::of).unwrap_or_default());
-        report.stop = judge.and_then(|judge| judge.stop()).and_then(|stop| self.stop_report(stop));
-        let reader = self.settings.load().targets.reader.clone();
-        let surveyed = reader.and_then(|reader| Some((reader.directory(server)?, reader)));
+        report.block = judge.and_then(|judge| judge.block()).and_then(|block| self.block_report(block));
+        let service_account = self.settings.load().targets.service_account.clone();
+        let surveyed =
+            service_account.and_then(|service_account| Some((service_account.directory(server)?, service_account)));
         if surveyed.as_ref().is_some_and(|(directory, _)| directory.domain.is_samba) {
             report.server.product = Some(Product::Samba);
         }
@@ -278,7 +281,7 @@ impl Api {
             directory.domain.is_pdc_emulator(state.server.as_deref().unwrap_or(met))
         });
         report.server.is_clock_unknown =
-            !surveyed.is_some_and(|(directory, reader)| reader.knows_clock(server, &directory));
+            !surveyed.is_some_and(|(directory, service_account)| service_account.knows_clock(server, &directory));
         report
     }
 
@@ -337,7 +340,7 @@ fn concluded(
         next_steps: diagnosis.next_steps(who, places),
         unlock_command: diagnosis.unlock_command(),
         note: diagnosis.note(),
-        stop: diagnosis.account.stop().cloned(),
+        block: diagnosis.account.block().cloned(),
         elsewhere: diagnosis.elsewhere(places),
         recorded_for_seconds: match failures.coverage {
             Coverage::Exact(time) => Some(time.as_secs()),

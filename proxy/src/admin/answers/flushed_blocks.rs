@@ -8,7 +8,7 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 use bindproxy_help_desk::api::FlushedBlocks;
 
-use super::stopped_accounts::Block;
+use super::blocked_accounts::AccountBlock;
 use super::{Api, hints};
 
 /// Time limit for looking up the names of the users who remain blocked. It is longer than the wait for a member that
@@ -21,7 +21,7 @@ const NAMING_ENDS_AFTER: Duration = Duration::from_secs(13);
 /// The blocks that were in force just before a flush.
 pub(super) struct BlocksBefore {
     extra_guesses: u32,
-    blocks: Vec<Block>,
+    blocks: Vec<AccountBlock>,
 }
 
 impl Api {
@@ -39,12 +39,12 @@ impl Api {
         let BlocksBefore { extra_guesses, blocks } = before?;
         let mut result = FlushedBlocks::default();
         let mut still_blocked = 0;
-        for Block { account, last_flush, mut report } in blocks {
+        for AccountBlock { account, last_flush, mut report } in blocks {
             let record = self.shared.gate.cache().record(account);
             if self.block_in(&record, extra_guesses).is_some() {
                 still_blocked += 1;
             } else if record.failures_forgotten_at() != last_flush {
-                hints::describe_stop(&mut report, &self.settings.load(), None, "");
+                hints::describe_block(&mut report, &self.settings.load(), None, "");
                 // A hint needs the user's login, which the record does not have.
                 report.sources.iter_mut().for_each(|source| source.hint = None);
                 result.ended.push(report);
@@ -52,8 +52,8 @@ impl Api {
         }
         if still_blocked > 0 {
             let limit = naming_limit(self.shared.clock.now().since(began));
-            let named = tokio::time::timeout(limit, self.stopped_now()).await;
-            result.remaining = named.map(|list| list.stopped).unwrap_or_default();
+            let named = tokio::time::timeout(limit, self.blocked_now()).await;
+            result.remaining = named.map(|list| list.blocked).unwrap_or_default();
             result.more_may_remain = result.remaining.len() < still_blocked;
         }
         Some(result)

@@ -1,7 +1,7 @@
 //! Adds the names and hints of the configuration's `applications`, `sources` and `elsewhere` to an answer.
 
 use bindproxy_core::account::people::login_of;
-use bindproxy_help_desk::api::{Offender, Person, Place, StopReport};
+use bindproxy_help_desk::api::{BlockReport, Offender, Person, Place};
 
 use crate::config::{self, Source};
 use crate::worker::applications::Applications;
@@ -20,16 +20,16 @@ pub(super) fn describe(device: &mut Offender, applications: &Applications, sourc
 }
 
 /// Fills in the names of the blocked addresses, and the hints for finding the attacker behind each source.
-pub(super) fn describe_stop(stop: &mut StopReport, settings: &Settings, person: Option<&Person>, bind_name: &str) {
-    for stopped in &mut stop.sources {
-        let hint = if stopped.is_application {
-            stopped.source_name.as_deref().and_then(|name| settings.applications.hint(name))
+pub(super) fn describe_block(block: &mut BlockReport, settings: &Settings, person: Option<&Person>, bind_name: &str) {
+    for blocked in &mut block.sources {
+        let hint = if blocked.is_application {
+            blocked.source_name.as_deref().and_then(|name| settings.applications.hint(name))
         } else {
-            let Some(source) = Source::of_address(&settings.config.sources, &stopped.source) else { continue };
-            stopped.source_name = Some(source.name.clone());
+            let Some(source) = Source::of_address(&settings.config.sources, &blocked.source) else { continue };
+            blocked.source_name = Some(source.name.clone());
             source.hint.as_deref()
         };
-        stopped.hint = hint.map(|hint| with_login(hint, person, bind_name));
+        blocked.hint = hint.map(|hint| with_login(hint, person, bind_name));
     }
 }
 

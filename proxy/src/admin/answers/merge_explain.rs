@@ -31,9 +31,11 @@ pub(super) struct View {
     truncated: bool,
     /// Always true, like the next field. Without them, a member of 0.9.0 says that this one does not enforce a block.
     #[serde(default)]
-    can_stop_sources: bool,
+    #[serde(rename = "canStopSources")]
+    can_block_sources: bool,
     #[serde(default)]
-    can_stop_applications: bool,
+    #[serde(rename = "canStopApplications")]
+    can_block_applications: bool,
     /// Repeated logins are not gossiped, so the members differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_milliseconds_ago: Option<u64>,
@@ -68,7 +70,7 @@ struct ViewEntry {
 impl View {
     pub(super) fn of(known: Option<&bind::Explanation>, now: Tick) -> Self {
         let Some(bind::Explanation { name: _, entries, last_good, in_flight }) = known else {
-            return Self { can_stop_sources: true, can_stop_applications: true, ..Self::default() };
+            return Self { can_block_sources: true, can_block_applications: true, ..Self::default() };
         };
         let mut entries: Vec<_> = entries.iter().map(|entry| ViewEntry::of(entry, now)).collect();
         entries.sort_by_key(|entry| (std::cmp::Reverse(entry.remaining_milliseconds), entry.digest));
@@ -81,8 +83,8 @@ impl View {
             in_flight: *in_flight > 0,
             entries,
             truncated,
-            can_stop_sources: true,
-            can_stop_applications: true,
+            can_block_sources: true,
+            can_block_applications: true,
         }
     }
 

@@ -97,8 +97,10 @@ struct Pair {
     forwarded: u64,
     #[serde(rename = "passwordBits")]
     passwords: PasswordCounter,
-    held_back: u64,
-    barred: u64,
+    #[serde(rename = "heldBack")]
+    throttled: u64,
+    #[serde(rename = "barred")]
+    locked_or_disabled: u64,
     /// `None` if it equals `passwords`.
     #[serde(default, rename = "wrongPasswordBits", skip_serializing_if = "Option::is_none")]
     wrong_passwords: Option<PasswordCounter>,
@@ -119,8 +121,8 @@ impl View {
             suppressed: offender.failures,
             forwarded: offender.tally.forwarded,
             passwords: offender.tally.passwords,
-            held_back: offender.tally.held_back,
-            barred: offender.tally.barred,
+            throttled: offender.tally.throttled,
+            locked_or_disabled: offender.tally.locked_or_disabled,
             wrong_passwords: Some(offender.tally.wrong_passwords).filter(|wrong| *wrong != offender.tally.passwords),
             overcount: offender.overcount,
             first_seen_milliseconds_ago: milliseconds(now.since(offender.first_seen)),
@@ -160,8 +162,14 @@ impl View {
 
 impl Pair {
     fn tally(&self) -> Tally {
-        let &Self { forwarded, barred, held_back, passwords, wrong_passwords, .. } = self;
-        Tally { forwarded, barred, held_back, passwords, wrong_passwords: wrong_passwords.unwrap_or(passwords) }
+        let &Self { forwarded, locked_or_disabled, throttled, passwords, wrong_passwords, .. } = self;
+        Tally {
+            forwarded,
+            locked_or_disabled,
+            throttled,
+            passwords,
+            wrong_passwords: wrong_passwords.unwrap_or(passwords),
+        }
     }
 
     /// Returns the key under which the members' counts are added up. `key_of` makes it independent of the sender's
@@ -295,7 +303,7 @@ impl<'a> Sum<'a> {
     fn offender(self, key: NameKey, source: SourceKey<'_>, unlisted: u64, views: &[(String, View)]) -> Offender {
         let short = ShortHash(key.short()).to_string();
         let elsewhere = unlisted.saturating_sub(self.unlisted);
-        let Tally { forwarded, barred, held_back, passwords, wrong_passwords } = self.tally;
+        let Tally { forwarded, locked_or_disabled, throttled, passwords, wrong_passwords } = self.tally;
         let binds = self.failures.saturating_sub(self.overcount);
         let passwords = passwords.number(binds);
         let application = match source {
@@ -313,17 +321,17 @@ impl<'a> Sum<'a> {
             hint: None,
             listener: self.latest.listener.clone(),
             suppressed: self.failures.saturating_add(elsewhere).saturating_sub(forwarded),
-            held_back,
+            throttled,
             blocked: 0,
             uncounted: 0,
             forwarded,
-            barred,
+            locked_or_disabled,
             passwords,
             unchecked_passwords: passwords.saturating_sub(wrong_passwords.number(binds)),
             password_bits: self.tally.passwords,
             wrong_password_bits: wrong_passwords,
             is_in_shadow: false,
-            only_held_back: false,
+            only_throttled: false,
             caused_lock: false,
             overcount: self.overcount.saturating_add(elsewhere),
             first_seen_seconds_ago: self.first_milliseconds / 1000,
@@ -331,8 +339,8 @@ impl<'a> Sum<'a> {
             last_seen_milliseconds_ago: self.last_milliseconds,
             nodes: self.nodes.iter().filter_map(|&at| views.get(at)).map(|(node, _)| node.clone()).collect(),
         };
-        let only_held_back = held_back >= offender.certainly_suppressed().max(1) && !offender.repeats();
-        Offender { only_held_back, ..offender }
+        let only_throttled = throttled >= offender.certainly_suppressed().max(1) && !offender.repeats();
+        Offender { only_throttled, ..offender }
     }
 }
 
@@ -438,11 +446,11 @@ mod tests {
         let (keys, mut sketch) = (keys(1), stats::Offenders::new(10));
         let key = keys.name_keys(b"alice").current;
         let device = Device { key, name: b"alice", source: source(1), listener: &Arc::from("ldap") };
-        let held_back = Failed::HeldBack(PasswordCounter::one(&bindproxy_core::store::Digest([7; 16])));
-        (0..3).for_each(|now| sketch.record(&device, held_back, || false, Tick(now)));
+        let throttled = Failed::Throttled(PasswordCounter::one(&bindproxy_core::store::Digest([7; 16])));
+        (0..3).for_each(|now| sketch.record(&device, throttled, || false, Tick(now)));
         let shown = whole(&[("other", travelled(view(&sketch)))], &keys).offenders.remove(0);
-        assert_eq!((shown.suppressed, shown.held_back, shown.passwords), (3, 3, 1));
-        assert!(shown.only_held_back && !shown.has_old_password());
+        assert_eq!((shown.suppressed, shown.throttled, shown.passwords), (3, 3, 1));
+        assert!(shown.only_throttled && !shown.has_old_password());
     }
 
     #[test]

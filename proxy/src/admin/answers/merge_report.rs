@@ -110,8 +110,8 @@ impl Sums {
 
     /// Returns the totals of each day. `knows_lockouts` is true if the lockout policy is known.
     pub(super) fn report(&self, knows_lockouts: bool) -> (DayReport, Vec<DayReport>) {
-        let report = |day, Counts { refused, held_back, forwarded, in_shadow: _, avoidable: _ }, prevented: u64| {
-            DayReport { day, refused, held_back, forwarded, lockouts_prevented: knows_lockouts.then_some(prevented) }
+        let report = |day, Counts { refused, throttled, forwarded, in_shadow: _, avoidable: _ }, prevented: u64| {
+            DayReport { day, refused, throttled, forwarded, lockouts_prevented: knows_lockouts.then_some(prevented) }
         };
         let by_day = self.by_day.iter().map(|&(day, counts)| {
             report(date(day), counts, self.events.get(&(day, Event::LockoutPrevented)).copied().unwrap_or(0))
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn counts_are_added_and_a_lockout_seen_by_two_members_counts_once() {
-        let counts = Counts { refused: 5, held_back: 3, forwarded: 2, in_shadow: 1, avoidable: 1 };
+        let counts = Counts { refused: 5, throttled: 3, forwarded: 2, in_shadow: 1, avoidable: 1 };
         let member = |since, offset, bob: u8| View {
             since,
             days: vec![(Day(1), counts), (Day(2), counts)],
@@ -179,7 +179,7 @@ mod tests {
         let day = |day: &str| DayReport {
             day: day.to_owned(),
             refused: 10,
-            held_back: 6,
+            throttled: 6,
             forwarded: 4,
             lockouts_prevented: Some(1),
         };
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn all_listed_events_fit_into_a_packed_reply() {
         let (many, days) = (u64::MAX, (20_000..20_031).map(Day));
-        let counts = Counts { refused: many, held_back: many, forwarded: many, in_shadow: many, avoidable: many };
+        let counts = Counts { refused: many, throttled: many, forwarded: many, in_shadow: many, avoidable: many };
         let view = View {
             days: days.clone().map(|day| (day, counts)).collect(),
             events: (0..MAX_EVENTS as u64).map(|at| (Event::RightPassword, ALICE, at * 163)).collect(),

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
 use crate::admin::api::{AdminApi, Requester};
-use crate::admin::connectivity::{check_connectivity, sick_servers};
+use crate::admin::connectivity::{check_connectivity, degraded_servers};
 use crate::cluster::overview::{self, RemovalError};
 use crate::cluster::peers::{Awaited, Gathered, Peers};
 use crate::cluster::roster;
@@ -31,7 +31,9 @@ use crate::worker::settings::Settings;
 
 mod accounts;
 pub mod bind_counts;
+mod block;
 mod blocked;
+mod blocked_accounts;
 pub(crate) mod directory_lookup;
 mod explain;
 mod flush;
@@ -46,7 +48,6 @@ mod modes;
 mod name_search;
 mod next_bind;
 mod offenders;
-mod owners;
 mod packed_events;
 pub mod pasted;
 mod query;
@@ -55,17 +56,16 @@ mod report;
 mod several;
 mod soft_lockout;
 mod sprays;
-mod stop;
-mod stopped_accounts;
 mod subject;
 mod upstreams;
+mod users;
 
 use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
 pub use members::BypassCommand;
-pub(crate) use owners::MAX_LOOKUPS_PER_REQUEST;
-use owners::Owners;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
+pub(crate) use users::MAX_LOOKUPS_PER_REQUEST;
+use users::Users;
 
 /// Time limit for the other members' answers to a query that changes nothing.
 const LOOK_LIMIT: Duration = Duration::from_secs(3);
@@ -78,7 +78,7 @@ pub struct Api {
     listeners: Vec<(String, String)>,
     peers: Arc<dyn Peers>,
     node_name: String,
-    owners: Owners,
+    users: Users,
     flushes: Mutex<VecDeque<Flush>>,
     bypasses: Mutex<VecDeque<BypassCommand>>,
 }
@@ -101,7 +101,7 @@ impl Api {
             listeners,
             peers,
             node_name,
-            owners: Owners::default(),
+            users: Users::default(),
             flushes: Mutex::default(),
             bypasses: Mutex::default(),
         }
@@ -143,7 +143,7 @@ impl Api {
     /// Adds the people behind the devices, and the names of their sources.
     async fn describe(&self, devices: &mut [Offender]) {
         let key_of = |name: &[u8]| self.shared.gate.cache().hasher().name_key(name);
-        self.owners.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
+        self.users.fill_in(devices, &self.directory_lookup(), key_of, self.shared.clock.now()).await;
         let settings = self.settings.load_full();
         for device in devices {
             hints::describe(device, &settings.applications, &settings.config.sources);
@@ -228,7 +228,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             let age = shared.status.last_check().map(|at| shared.clock.now().since(at));
             query::encoded(&age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX)))
         }
-        Query::Stopped { extra_guesses } => query::encoded(&stopped_accounts::view(&shared.gate, extra_guesses)),
+        Query::Blocked { extra_guesses } => query::encoded(&blocked_accounts::view(&shared.gate, extra_guesses)),
         Query::Spend { token } => query::encoded(&shared.spent_tokens.spend(token, shared.clock.since_1970())),
         Query::Unknown => return Err(QueryError::Unknown),
     })
@@ -323,7 +323,7 @@ impl AdminApi for Api {
             config_error_since: config.error_since.clone(),
             ready: self.shared.status.ready(),
             draining: self.shared.status.is_draining(),
-            held_back: self.shared.status.readiness().admission() == Admission::HeldBack,
+            kept_unready: self.shared.status.readiness().admission() == Admission::KeptUnready,
             state_file: self.shared.status.state_file(),
             upstreams: upstreams.collect(),
             relays: self.relays.report(),
@@ -353,7 +353,7 @@ impl AdminApi for Api {
     }
 
     fn locked(&self) -> Awaited<'_, LockedAccounts> {
-        Box::pin(self.locked_and_stopped())
+        Box::pin(self.locked_and_blocked())
     }
 
     fn flush(&self, request: FlushRequest, by: Requester) -> Awaited<'_, Result<FlushReport, Unresolved>> {
@@ -383,7 +383,7 @@ impl AdminApi for Api {
                 LOOK_LIMIT,
             )
             .await;
-            report.findings.extend(sick_servers(&settings.targets));
+            report.findings.extend(degraded_servers(&settings.targets));
             report
         })
     }

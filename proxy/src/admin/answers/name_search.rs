@@ -22,7 +22,7 @@ impl NameSearch {
         match answer {
             Ok(Matches { cut_by: Some(limit), .. }) => Self::Failed(limit.to_string()),
             Ok(found) if found.directory.readable.is_ok() => Self::Complete,
-            Err(problem) if lookup.targets.reader.is_some() => Self::Failed(problem.clone()),
+            Err(problem) if lookup.targets.service_account.is_some() => Self::Failed(problem.clone()),
             Ok(_) | Err(_) => Self::Impossible,
         }
     }
@@ -30,9 +30,12 @@ impl NameSearch {
     /// Downgrades a search that found no entry if accounts like `name` are hidden, because the empty result then proves
     /// nothing.
     pub(super) fn unless_hidden(self, lookup: &DirectoryLookup, name: &str) -> Self {
-        let Some(reader) = lookup.targets.reader.as_ref().filter(|_| self == Self::Complete) else { return self };
-        let has_gap = lookup.targets.iter().any(|it| reader.invisible_logins(&it.name, InvisibleLogins::is_gap));
-        let mut directories = lookup.targets.iter().filter_map(|it| reader.directory(&it.name));
+        let Some(service_account) = lookup.targets.service_account.as_ref().filter(|_| self == Self::Complete) else {
+            return self;
+        };
+        let has_gap =
+            lookup.targets.iter().any(|it| service_account.invisible_logins(&it.name, InvisibleLogins::is_gap));
+        let mut directories = lookup.targets.iter().filter_map(|it| service_account.directory(&it.name));
         let is_in_hidden_base =
             directories.any(|it| it.bases_without_accounts.iter().any(|base| suffixes::is_within(name, base)));
         if is_in_hidden_base {

@@ -9,7 +9,7 @@ use bindproxy_core::decision::judge::{AccountView, CachedAttempt, NextTry};
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::NameKey;
 use bindproxy_core::store::record::{Record, RecordKey, ServerTags};
-use bindproxy_help_desk::api::{ExplainedEntry, Refusals, StopReport};
+use bindproxy_help_desk::api::{BlockReport, ExplainedEntry, Refusals};
 use bindproxy_help_desk::words::counted;
 
 use super::Api;
@@ -76,7 +76,8 @@ impl Api {
 
     fn basis(&self, found: Found, server: &str, record_key: RecordKey) -> Basis {
         let settings = self.settings.load();
-        let directory = settings.targets.reader.as_ref().and_then(|reader| reader.directory(server));
+        let directory =
+            settings.targets.service_account.as_ref().and_then(|service_account| service_account.directory(server));
         let configured = settings.config.lockout_policy.as_ref().map(Lockout::from);
         let state = if let Found::Account(state) = &found { Some(state) } else { None };
         let read = Read {
@@ -151,7 +152,7 @@ impl Api {
         if has_no_account && refuses_name {
             parts =
                 vec!["every password is rejected because the name has no account (unresolvedNames: Refuse)".to_owned()];
-        } else if refusals.holds_back_new {
+        } else if refusals.throttles_unknown {
             parts.push("soft lockout rejects a throttled password as if it were incorrect".to_owned());
         } else {
             if self.refuses_sprays(last_login) {
@@ -177,8 +178,8 @@ impl Api {
 }
 
 /// Says what happens to the next bind during a block.
-pub(super) fn describe_stop(stop: &StopReport) -> String {
-    let place = if stop.all_sources { "every password" } else { "every password from a blocked source" };
+pub(super) fn describe_block(block: &BlockReport) -> String {
+    let place = if block.all_sources { "every password" } else { "every password from a blocked source" };
     format!("{place} is rejected, even the correct one")
 }
 

@@ -97,6 +97,6 @@ pub(super) fn view(shared: &Shared, limit: usize, within_seconds: Option<u64>) -
     view.gap = extent.gap;
     view.began = Some(extent.began);
     view.has_restarted = shared.gate.has_restored_counts();
-    view.blocked = blocked::list(&shared.gate, |bind| bind.stopped > 0);
+    view.blocked = blocked::list(&shared.gate, |bind| bind.blocked > 0);
     view
 }

@@ -57,7 +57,8 @@ pub(super) enum Query {
     /// Tell whether a directory server is reached.
     Reach,
     /// List the names of the accounts that are stopped under this limit.
-    Stopped { extra_guesses: u32 },
+    #[serde(rename = "stopped")]
+    Blocked { extra_guesses: u32 },
     /// Tell how many milliseconds ago a health check last succeeded.
     LastCheck,
     /// Apply this bypass order and these membership changes, and reply with the receiving member's profile.

@@ -100,7 +100,7 @@ impl Found {
         let names: Vec<u32> = account.keys.iter().map(NameKey::short).chain(aliases).collect();
         let is_own =
             |device: &&Offender| device.short_hash.parse().is_ok_and(|ShortHash(short)| names.contains(&short));
-        let answered = self.blocked().filter(|it| it.obstacle != Obstacle::Stopped && names.contains(&it.short_hash));
+        let answered = self.blocked().filter(|it| it.obstacle != Obstacle::Blocked && names.contains(&it.short_hash));
         let last = answered.min_by_key(|blocked| blocked.milliseconds_ago);
         Recorded {
             last_obstacle: last.map(|blocked| (blocked.obstacle, Duration::from_millis(blocked.milliseconds_ago))),

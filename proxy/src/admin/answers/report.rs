@@ -66,8 +66,8 @@ impl Api {
         let settings = self.settings.load();
         let listeners: Vec<String> = shadow_listeners(&settings.config).map(str::to_owned).collect();
         let sees_locks = self.shared.gate.lockout().is_some()
-            && settings.targets.reader.as_ref().is_some_and(|reader| {
-                let directory = |name| reader.directory(name);
+            && settings.targets.service_account.as_ref().is_some_and(|service_account| {
+                let directory = |name| service_account.directory(name);
                 let servers = settings.targets.representatives();
                 !servers.is_empty()
                     && servers.into_iter().all(|target| directory(&target.name).is_some_and(|it| it.readable.is_ok()))

@@ -44,7 +44,7 @@ impl Api {
                 // do not match its filter for people.
                 let is_new =
                     |failed: &Person| listed.people.iter().all(|it| folded(&it.login) != folded(&failed.login));
-                let failed: Vec<Person> = self.owners_of_failed_names(names).await.into_iter().filter(is_new).collect();
+                let failed: Vec<Person> = self.users_of_failed_names(names).await.into_iter().filter(is_new).collect();
                 listed.people = each_once(listed.people.into_iter().chain(failed));
             }
             if listed.people.len() > 1 {
@@ -58,7 +58,7 @@ impl Api {
     }
 
     /// Returns the users of the failed bind names that are one of `names`, or have one as their login.
-    pub(super) async fn owners_of_failed_names(&self, names: &[String]) -> Vec<Person> {
+    pub(super) async fn users_of_failed_names(&self, names: &[String]) -> Vec<Person> {
         let of_name = async |name: &String| {
             let name = folded(name);
             let mut failed = self.failed_names(&name).await;
@@ -66,7 +66,7 @@ impl Api {
             failed
         };
         let failed = join_all(names.iter().take(MAX_CHOICES).map(of_name)).await;
-        failed.iter().flatten().map(|name| self.owner_of_failed(name)).collect()
+        failed.iter().flatten().map(|name| self.user_of_failed(name)).collect()
     }
 
     /// Returns the names that devices have sent and that contain `part`.
@@ -83,8 +83,10 @@ impl Api {
         let mut names: Vec<String> = names.into_values().collect();
         // Add the logins whose entries are hidden, because no directory search finds them.
         let targets = self.settings.load().targets.clone();
-        for (reader, target) in targets.iter().filter_map(|target| Some((targets.reader.as_ref()?, target))) {
-            for name in reader.invisible_logins(&target.name, InvisibleLogins::names) {
+        for (service_account, target) in
+            targets.iter().filter_map(|target| Some((targets.service_account.as_ref()?, target)))
+        {
+            for name in service_account.invisible_logins(&target.name, InvisibleLogins::names) {
                 let name = Escaped(&name).to_string();
                 if folded(&login_of(&name)) == part && !names.iter().any(|known| folded(known) == folded(&name)) {
                     names.push(name);
@@ -95,8 +97,8 @@ impl Api {
     }
 
     /// Returns the cached user of a failed bind name or, if there is none, a placeholder made from the name.
-    pub(super) fn owner_of_failed(&self, name: &str) -> Person {
-        let remembered = self.owners.remembered(&self.shared.gate.cache().hasher().name_key(name.as_bytes()));
+    pub(super) fn user_of_failed(&self, name: &str) -> Person {
+        let remembered = self.users.remembered(&self.shared.gate.cache().hasher().name_key(name.as_bytes()));
         remembered.unwrap_or_else(|| unknown_person(name))
     }
 }

@@ -12,10 +12,12 @@ use crate::upstream::targets::Targets;
 const RISK: &str = "so changing a busy account's password can lock the account";
 
 pub(super) fn limits(targets: &Targets, cluster: Option<&ClusterHandle>) -> Vec<String> {
-    let Some(reader) = targets.reader.as_ref().filter(|reader| reader.soft_lockout.is_some()) else {
+    let Some(service_account) =
+        targets.service_account.as_ref().filter(|service_account| service_account.soft_lockout.is_some())
+    else {
         return Vec::new();
     };
-    let policies = targets.iter().filter_map(|target| reader.directory(&target.name)?.policy());
+    let policies = targets.iter().filter_map(|target| service_account.directory(&target.name)?.policy());
     let Some(threshold) = policies.map(|policy| policy.max_failures).min() else { return Vec::new() };
     let (members, mut limits) = (cluster.map_or(1, ClusterHandle::members), Vec::new());
     if members > max_logins_in_flight(threshold) {

@@ -70,14 +70,14 @@ impl Api {
             return Ok(subject);
         }
         let mut lists = who.possible_lists();
-        let owner = (subject.fit == Fit::Exact)
-            .then(|| subject.person.clone().unwrap_or_else(|| self.owner_of_failed(&who.name)));
-        if let Some(owner) = &owner {
-            let is_other = |name: &String| *name != who.name && !is_part_of_name(name, owner);
+        let user = (subject.fit == Fit::Exact)
+            .then(|| subject.person.clone().unwrap_or_else(|| self.user_of_failed(&who.name)));
+        if let Some(user) = &user {
+            let is_other = |name: &String| *name != who.name && !is_part_of_name(name, user);
             lists.iter_mut().for_each(|names| names.retain(is_other));
         }
         let Listed { people, truncated } = self.people_in(&lookup, &lists).await;
-        let people = each_once(people.into_iter().chain(owner));
+        let people = each_once(people.into_iter().chain(user));
         match subject.fit {
             // One match is enough if the text as a whole matches nothing. `amoreau dlnid` is a list with a typo, and
             // `Bob Miller` is not the account `bob`, but the two cannot be told apart.
@@ -139,7 +139,7 @@ impl Api {
         let listed = in_directory(lookup, &who.listed).await;
         match &listed.people[..] {
             [] => {
-                let people = each_once(self.owners_of_failed_names(&who.listed).await);
+                let people = each_once(self.users_of_failed_names(&who.listed).await);
                 return Err(several(people, listed.truncated));
             }
             [person] if who.listed.len() <= MAX_NAMES_OF_ONE_PERSON => {
@@ -155,7 +155,7 @@ impl Api {
     /// Resolves several failed bind names that contain `part`. They count as one person only if earlier lookups have
     /// found the same user for all of them.
     fn among_failed(&self, names: Vec<String>, part: &str) -> Result<Subject, Unresolved> {
-        let people = each_once(names.iter().map(|name| self.owner_of_failed(name)));
+        let people = each_once(names.iter().map(|name| self.user_of_failed(name)));
         let [person] = &people[..] else { return Err(several(people, false)) };
         let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
         Ok(Subject { names, person: Some(person.clone()), fit, search: NameSearch::Impossible })

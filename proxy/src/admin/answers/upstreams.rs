@@ -8,7 +8,7 @@ use bindproxy_terminal::Escaped;
 
 use crate::admin::logins::Logins;
 use crate::clock::Clock;
-use crate::metrics::labels::SickReason;
+use crate::metrics::labels::DegradedReason;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::safety::{self, Circumstances};
 use crate::upstream::server::Target;
@@ -52,14 +52,14 @@ pub(super) fn warnings(settings: &Settings, clock: Clock) -> Vec<String> {
     let seen = targets.iter().flat_map(|target| {
         logins.seen(targets, target, clock.now()).into_iter().map(|problem| format!("{}: {problem}", target.name))
     });
-    let mut directories = targets.iter().filter_map(|target| targets.reader.as_ref()?.directory(&target.name));
+    let mut directories = targets.iter().filter_map(|target| targets.service_account.as_ref()?.directory(&target.name));
     let expiry = directories.find_map(|directory| own_expiry::urgent_warning(&directory, clock));
     seen.chain(targets.iter().filter_map(|target| unreadable_accounts(targets, target))).chain(expiry).collect()
 }
 
 pub(super) fn notes(targets: &Targets) -> Vec<String> {
     let note = |target: &Target| {
-        let names = targets.reader.as_ref()?.invisible_logins(&target.name, InvisibleLogins::names);
+        let names = targets.service_account.as_ref()?.invisible_logins(&target.name, InvisibleLogins::names);
         let names: Vec<String> = names.iter().map(|name| Escaped(name).to_string()).collect();
         (!names.is_empty()).then(|| {
             format!(
@@ -76,8 +76,9 @@ pub(super) fn notes(targets: &Targets) -> Vec<String> {
 
 /// Explains why the verdict is unknown although every visible policy can be read.
 fn idle_soft_lockout(targets: &Targets) -> Option<String> {
-    let reader = targets.reader.as_ref().filter(|reader| reader.soft_lockout.is_some())?;
-    let mut directories = targets.iter().filter_map(|target| reader.directory(&target.name));
+    let service_account =
+        targets.service_account.as_ref().filter(|service_account| service_account.soft_lockout.is_some())?;
+    let mut directories = targets.iter().filter_map(|target| service_account.directory(&target.name));
     directories.any(|directory| directory.may_lock_unseen()).then(|| {
         "soft lockout has no threshold to follow: no visible policy locks accounts, but a hidden one or a password \
          backend may; set lockoutPolicy, with maxFailures: 0 if nothing does"
@@ -88,7 +89,8 @@ fn idle_soft_lockout(targets: &Targets) -> Option<String> {
 /// Names the accounts for which a gap in account state tracking was found. `/statusz` must not, because it needs no
 /// token.
 fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
-    let directory = targets.reader.as_ref().and_then(|reader| reader.directory(&target.name));
+    let directory =
+        targets.service_account.as_ref().and_then(|service_account| service_account.directory(&target.name));
     let Some(directory) = directory.filter(|it| it.readable.is_ok()) else { return Vec::new() };
     let is_of_server = |gap: UnprotectedReason| match gap {
         UnprotectedReason::HiddenPolicy => !directory.policies.covers_default_policy(),
@@ -100,7 +102,7 @@ fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
 
 /// A server that is down is already reported in a separate line.
 fn unreadable_accounts(targets: &Targets, target: &Target) -> Option<String> {
-    let access = targets.reader.as_ref()?.public_access(&target.name)?;
+    let access = targets.service_account.as_ref()?.public_access(&target.name)?;
     if access.is_readable() || !target.state.is_up() {
         return None;
     }
@@ -121,16 +123,20 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Cir
     let (reason, message) = verdicts
         .min_by_key(|(reason, _)| *reason != UpstreamReason::Healthy)
         .unwrap_or_else(|| (UpstreamReason::DNSFailed, listing.as_ref().map(|listing| listing.remarks().join("; "))));
-    let reader = targets.reader.as_ref();
-    let accesses = servers.iter().filter_map(|target| reader?.public_access(&target.name));
+    let service_account = targets.service_account.as_ref();
+    let accesses = servers.iter().filter_map(|target| service_account?.public_access(&target.name));
     let accounts = accesses.min_by_key(|access| (access.is_readable(), access.message.is_none()));
     let assess = |target: Option<&Target>, survey: Survey<'_>| safety::assess(targets, target, survey, circumstances);
     let surveyed = servers
         .iter()
-        .filter_map(|target| Some(assess(Some(target), Survey::Known(&*reader?.directory(&target.name)?))));
+        .filter_map(|target| Some(assess(Some(target), Survey::Known(&*service_account?.directory(&target.name)?))));
     let unread = match accounts {
         _ if !reason.is_up() => Survey::Down,
-        _ if reader.is_some_and(|reader| servers.iter().all(|it| reader.has_met_outage(&it.name))) => Survey::Down,
+        _ if service_account
+            .is_some_and(|service_account| servers.iter().all(|it| service_account.has_met_outage(&it.name))) =>
+        {
+            Survey::Down
+        }
         None => Survey::Pending,
         Some(_) => Survey::Unread,
     };
@@ -166,17 +172,18 @@ pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoint
     metrics.exhausted.set(i64::from(upstream.iter().any(|target| target.state.capacity.slots.is_exhausted())));
     metrics.sharing.set(i64::from(upstream.iter().any(|target| target.state.capacity.is_sharing())));
     for (label, reason) in [
-        (SickReason::DatabaseUnavailable, UpstreamReason::DatabaseUnavailable),
-        (SickReason::EntriesMissing, UpstreamReason::EntriesMissing),
-        (SickReason::LoginsFail, UpstreamReason::LoginsFail),
+        (DegradedReason::DatabaseUnavailable, UpstreamReason::DatabaseUnavailable),
+        (DegradedReason::EntriesMissing, UpstreamReason::EntriesMissing),
+        (DegradedReason::LoginsFail, UpstreamReason::LoginsFail),
     ] {
-        let mut sicknesses = upstream.iter().flat_map(|target| target.state.addresses.listed()).filter_map(|address| {
-            let health = address.health();
-            health.sickness().filter(|_| !health.is_down())
-        });
-        metrics.sick(label).set(i64::from(sicknesses.any(|sickness| sickness.reason() == reason)));
+        let mut degradations =
+            upstream.iter().flat_map(|target| target.state.addresses.listed()).filter_map(|address| {
+                let health = address.health();
+                health.degradation().filter(|_| !health.is_down())
+            });
+        metrics.degraded(label).set(i64::from(degradations.any(|degradation| degradation.reason() == reason)));
     }
     let expiry = upstream.iter().filter_map(|target| targets.certificate_expiry(target)).min();
     metrics.certificate_not_after(&upstream.configured.name, expiry);
-    metrics.distrusted.set(i64::from(upstream.iter().any(|target| shared.gate.cache().distrusts(&target.name))));
+    metrics.suspect.set(i64::from(upstream.iter().any(|target| shared.gate.cache().suspects(&target.name))));
 }

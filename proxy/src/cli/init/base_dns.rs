@@ -11,7 +11,7 @@ use crate::codec::search::Search;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::server::Target;
 use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 
 /// A directory responds to a hidden entry as it does to a missing one. So a base DN is accepted if its whole naming
@@ -19,7 +19,7 @@ use crate::upstream::unpooled_reads;
 pub(super) async fn verify(
     dialer: &Dialer,
     target: &Arc<Target>,
-    reader: &Reader,
+    service_account: &ServiceAccount,
     directory: &Directory,
     base: &str,
     limit: Duration,
@@ -30,7 +30,8 @@ pub(super) async fn verify(
             searches.push(Search::of_entry(dn, &["objectClass"]));
             searches
         };
-        let found = unpooled_reads::ask(dialer, target, Permits::new(1).try_take()?, reader, searches, limit).await;
+        let found =
+            unpooled_reads::ask(dialer, target, Permits::new(1).try_take()?, service_account, searches, limit).await;
         Some(!found.ok()?.entries.is_empty())
     };
     let contexts = &directory.naming_contexts;
@@ -43,7 +44,7 @@ pub(super) async fn verify(
         (Some(false), Some(context)) if is_visible(context).await == Some(true) => format!(
             "does not exist at {}, or is hidden; check the spelling, and if it is correct, {}",
             target.endpoint,
-            whole(&reader.advice_for(directory))
+            whole(&service_account.advice_for(directory))
         ),
         (Some(false) | None, _) => return Ok(()),
     };

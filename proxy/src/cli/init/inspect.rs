@@ -24,7 +24,7 @@ use crate::metrics::Metrics;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::safety;
 use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::{ReadError, Reader, is_patient};
+use crate::upstream::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
 
@@ -110,8 +110,10 @@ pub(super) async fn inspect(
 async fn survey(dialer: &Dialer, setup: &Setup) -> Result<Vec<Surveyed>, InitError> {
     let settings = trial_settings(setup)?;
     let surveys = survey_each(dialer, setup, &settings).await?;
-    let has_new_evidence = |reader: &Reader| settings.targets.iter().any(|it| reader.has_new_evidence_for(&it.name));
-    if settings.targets.reader.as_deref().is_some_and(has_new_evidence) {
+    let has_new_evidence = |service_account: &ServiceAccount| {
+        settings.targets.iter().any(|it| service_account.has_new_evidence_for(&it.name))
+    };
+    if settings.targets.service_account.as_deref().is_some_and(has_new_evidence) {
         return survey_each(dialer, setup, &settings).await;
     }
     Ok(surveys)
@@ -120,16 +122,17 @@ async fn survey(dialer: &Dialer, setup: &Setup) -> Result<Vec<Surveyed>, InitErr
 async fn survey_each(dialer: &Dialer, setup: &Setup, settings: &Settings) -> Result<Vec<Surveyed>, InitError> {
     let mut surveys = Vec::new();
     for target in settings.targets.iter() {
-        let (Some(reader), Some(permit)) = (&settings.targets.reader, Permits::new(1).try_take()) else {
+        let (Some(service_account), Some(permit)) = (&settings.targets.service_account, Permits::new(1).try_take())
+        else {
             return Err(InitError::Failed("the account state cannot be inspected".to_owned()));
         };
-        surveys.push(match unpooled_reads::survey(dialer, target, permit, reader, TIME_LIMIT).await {
+        surveys.push(match unpooled_reads::survey(dialer, target, permit, service_account, TIME_LIMIT).await {
             Ok(directory) => {
                 for base in &setup.inputs.base_dns {
-                    base_dns::verify(dialer, target, reader, &directory, base, TIME_LIMIT).await?;
+                    base_dns::verify(dialer, target, service_account, &directory, base, TIME_LIMIT).await?;
                 }
-                let omitted = omitted_suffixes::find(dialer, target, reader, &directory, TIME_LIMIT).await;
-                Surveyed::Known { is_readable: reader.access_to(&directory).is_readable(), directory, omitted }
+                let omitted = omitted_suffixes::find(dialer, target, service_account, &directory, TIME_LIMIT).await;
+                Surveyed::Known { is_readable: service_account.access_to(&directory).is_readable(), directory, omitted }
             }
             Err(InquiryError::Read(ReadError::AnonymousRefused)) => Surveyed::RejectsAnonymous,
             Err(InquiryError::Read(ReadError::UnknownDirectory | ReadError::Lightweight)) => Surveyed::Unsupported,

@@ -29,11 +29,11 @@ pub(super) fn text(inspection: &Inspection, next_steps: &[String]) -> String {
 }
 
 fn account_state(setup: &Setup) -> String {
-    let reader = setup.login.as_ref().map_or("anonymous clients", |login| &login.name);
+    let service_account = setup.login.as_ref().map_or("anonymous clients", |login| &login.name);
     match setup.tracking {
-        Tracking::Readable => format!("readable by {reader}"),
-        Tracking::NeedsRights => format!("not yet readable by {reader}"),
-        Tracking::NeedsAccount => format!("not readable by {reader}"),
+        Tracking::Readable => format!("readable by {service_account}"),
+        Tracking::NeedsRights => format!("not yet readable by {service_account}"),
+        Tracking::NeedsAccount => format!("not readable by {service_account}"),
         Tracking::Unsupported => "not available for this directory".to_owned(),
     }
 }

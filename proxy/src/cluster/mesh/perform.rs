@@ -55,7 +55,9 @@ impl Mesh {
                 }
                 NodeEffect::SetClock(now) => self.set_clock(now),
                 NodeEffect::Joined { complete } => self.joined(complete),
-                NodeEffect::OwnersChanged => self.handle.set_owners(self.node.borrow().owners().clone()),
+                NodeEffect::CoordinatorsChanged => {
+                    self.handle.set_coordinators(self.node.borrow().coordinators().clone())
+                }
                 NodeEffect::MembersChanged => self.show_members(),
                 NodeEffect::Left => self.handle.set_left(),
                 NodeEffect::Count(count) => self.count(count),

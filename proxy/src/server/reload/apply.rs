@@ -8,7 +8,7 @@ use super::{ReloadError, Reloader, unix_now};
 use crate::cluster::overview::fingerprints::{ClusterFiles, Fingerprints};
 use crate::cluster::start::key_ids;
 use crate::config::{Loaded, Material, read_bounded};
-use crate::server::coordinate_reader;
+use crate::server::coordinate_service_account;
 use crate::upstream::check::checker;
 use crate::upstream::check::refresh::Change;
 use crate::upstream::server::Target;
@@ -26,13 +26,14 @@ impl Reloader {
         // Keep using the present servers until DNS has listed those of a new upstream.
         let next = next.discovered(&self.shared.dialer).await;
         let removed = succession::hand_over(&present.targets, &next.targets, &self.shared.dialer).await;
-        let change = ServerChange::new(loaded, next.targets.with_unlisted(), present.targets.reader.as_deref());
-        let next = next.with_targets(next.targets.after_reload(change.reader(&self.shared.metrics), removal));
-        if let Some(reader) = &next.targets.reader {
-            reader.follow_servers(next.targets.with_unlisted(), next.targets.preferred());
-            self.trial.pass_rejections_to(reader, &change);
+        let change =
+            ServerChange::new(loaded, next.targets.with_unlisted(), present.targets.service_account.as_deref());
+        let next = next.with_targets(next.targets.after_reload(change.service_account(&self.shared.metrics), removal));
+        if let Some(service_account) = &next.targets.service_account {
+            service_account.follow_servers(next.targets.with_unlisted(), next.targets.preferred());
+            self.trial.pass_rejections_to(service_account, &change);
         }
-        coordinate_reader(&next, &self.shared);
+        coordinate_service_account(&next, &self.shared);
         let policy = settings::policy(loaded, &self.random_key);
         self.shared.configure_searches(&loaded.config, &policy.keys);
         if present.config.upstreams != loaded.config.upstreams {
@@ -69,8 +70,8 @@ impl Reloader {
         let present = self.settings.load_full();
         if let Some(targets) = change.applied_to(&present.targets) {
             succession::adopt_returned(&present.targets, &targets, &self.shared.dialer).await;
-            if let Some(reader) = &targets.reader {
-                reader.follow_servers(targets.with_unlisted(), targets.preferred());
+            if let Some(service_account) = &targets.service_account {
+                service_account.follow_servers(targets.with_unlisted(), targets.preferred());
             }
             let next = present.with_targets(targets);
             self.activate(&next);
@@ -89,8 +90,8 @@ impl Reloader {
         self.shared.order_all(&Order::UseSettings(next.clone()));
         let is_kept = |server: &str| next.targets.with_unlisted().any(|target| *target.name == *server);
         self.shared.gate.cache().retain_servers(is_kept);
-        if let Some(reader) = &next.targets.reader {
-            reader.retain_servers(is_kept);
+        if let Some(service_account) = &next.targets.service_account {
+            service_account.retain_servers(is_kept);
         }
     }
 

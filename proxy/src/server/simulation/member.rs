@@ -18,7 +18,7 @@ use crate::net::simulated::Pipe;
 use crate::net::stream::Transport;
 use crate::relay::Relays;
 use crate::server::reload::Reloader;
-use crate::server::{coordinate_reader, upkeep};
+use crate::server::{coordinate_service_account, upkeep};
 use crate::session::Session;
 use crate::session::listener::ListenerContext;
 use crate::upstream::server::addresses::Address;
@@ -47,7 +47,7 @@ impl Member {
             Arc::get_mut(&mut shared).unwrap().gate = peer.worker.shared.gate.clone();
         }
         let first = first.discovered(&shared.dialer).await;
-        coordinate_reader(&first, &shared);
+        coordinate_service_account(&first, &shared);
         let settings = Arc::new(ArcSwap::from(first));
         let reloader = Arc::new(Reloader::new(shared.clone(), settings.clone(), relays, key, None, loaded));
         let (inbox, orders) = mpsc::unbounded_channel();

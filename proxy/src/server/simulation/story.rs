@@ -144,7 +144,8 @@ impl Stage<'_> {
         for member in &self.run.members {
             for address in (0..self.story.site.servers.len()).filter_map(|server| member.address(server)) {
                 let health = address.health();
-                writeln!(report, "{:?}: {:?} {:?}", address.socket, health.sickness(), health.answered_view()).unwrap();
+                writeln!(report, "{:?}: {:?} {:?}", address.socket, health.degradation(), health.answered_view())
+                    .unwrap();
             }
         }
         report

@@ -46,7 +46,7 @@ pub(super) struct FlowDriver<'e, 'a> {
     /// Set if the directory has refused the password without showing that it has the account.
     provisional: Option<ProvisionalFailure>,
     /// True if the directory's answer says that the account is locked or disabled.
-    is_barred: bool,
+    is_locked_or_disabled: bool,
 }
 
 impl<'e, 'a> FlowDriver<'e, 'a> {
@@ -60,7 +60,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             answer: None,
             unanswered: None,
             provisional: None,
-            is_barred: false,
+            is_locked_or_disabled: false,
         }
     }
 
@@ -80,7 +80,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 Step::AwaitIdentical(ticket) => {
                     Box::pin(await_equal(ticket, self.exchange.session.prepare_to_wait())).await
                 }
-                Step::AskOwner => Box::pin(self.attempt.ask_owner(self.exchange.session.prepare_to_wait())).await,
+                Step::AskCoordinator => {
+                    Box::pin(self.attempt.ask_coordinator(self.exchange.session.prepare_to_wait())).await
+                }
                 Step::Lock { lock, after } => Box::pin(self.lock_account(lock, after)).await,
                 Step::TakeSlot(slots) => {
                     self.slot = None;
@@ -183,7 +185,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             slot.refused(self.exchange.session.worker.now());
         }
         let rejection = answer.verdict.as_ref().filter(|_| answer.refused_at.is_some());
-        self.is_barred = matches!(rejection.and_then(obstacle_in), Some(Obstacle::Locked | Obstacle::Disabled));
+        self.is_locked_or_disabled =
+            matches!(rejection.and_then(obstacle_in), Some(Obstacle::Locked | Obstacle::Disabled));
         self.answer.insert((answer, self.attempt.step_began)).0.take_outcome()
     }
 
@@ -211,13 +214,13 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let gap = self.exchange.gap.filter(|_| outcome.has_logged_in);
         if outcome.invisible.is_some() || gap.is_some() {
             self.exchange.session.worker.with_settings(|settings| {
-                let Some(reader) = &settings.targets.reader else { return };
+                let Some(service_account) = &settings.targets.service_account else { return };
                 if let Some(sign) = outcome.invisible {
                     let login = invisible::Login { name, sign, has_policy_control: answer.has_policy_control };
-                    reader.note_invisible_login(&answer.upstream, login);
+                    service_account.note_invisible_login(&answer.upstream, login);
                 }
                 if let Some(gap) = gap {
-                    reader.note_gap(&answer.upstream, name, gap);
+                    service_account.note_gap(&answer.upstream, name, gap);
                 }
             });
         }
@@ -246,7 +249,11 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             // later.
             let has_counted = failure.shows_entry()
                 && self.exchange.session.worker.with_settings(|settings| {
-                    settings.targets.reader.as_ref().is_some_and(|reader| reader.is_accepted_at(&target.name))
+                    settings
+                        .targets
+                        .service_account
+                        .as_ref()
+                        .is_some_and(|service_account| service_account.is_accepted_at(&target.name))
                 });
             if !has_counted {
                 target.state.probation.note_failure(&failure);
@@ -258,9 +265,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
         // A new connection would slow the next guess down, and so reveal that this one was correct.
-        let is_hidden = self.attempt.flow.hides_correct_password() || self.is_barred;
+        let is_hidden = self.attempt.flow.hides_correct_password() || self.is_locked_or_disabled;
         if !is_hidden && cache.shards().was_right(self.attempt.flow.credential()) {
-            worker.pool.routing.report_good_password_refused(target, address, request, cache.distrusts(&target.name));
+            worker.pool.routing.report_good_password_refused(target, address, request, cache.suspects(&target.name));
             // Behind a load balancer, this connection may lead to an empty replica that a new connection would not
             // reach.
             if let Some(mut attached) = self.exchange.session.link.traffic() {
@@ -276,11 +283,11 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         exchange.report().refused(exchange.request, reason);
         let password = PasswordCounter::one(&flow.credential().digest);
         match reason {
-            RefusalReason::Stopped => {
-                if let Some(stop) = flow.new_stop() {
-                    exchange.report().new_stop(exchange.request, stop);
+            RefusalReason::Blocked => {
+                if let Some(block) = flow.new_block() {
+                    exchange.report().new_block(exchange.request, block);
                 }
-                return exchange.answer_stopped(verdict).await;
+                return exchange.answer_blocked(verdict).await;
             }
             RefusalReason::Coalesced if verdict.code() != code::INVALID_CREDENTIALS => {
                 exchange.session.become_anonymous();
@@ -289,12 +296,12 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             }
             RefusalReason::StillWrong
             | RefusalReason::Coalesced
-            | RefusalReason::HeldBack { .. }
+            | RefusalReason::Throttled { .. }
             | RefusalReason::NoAccount
             | RefusalReason::Sprayed => {}
         }
         let failed = match reason {
-            _ if flow.was_held_back() => Failed::HeldBack(password),
+            _ if flow.was_throttled() => Failed::Throttled(password),
             // The identical bind that this one waited for has already counted the password, and the directory may not
             // have found the password incorrect.
             RefusalReason::Coalesced => Failed::Here(PasswordCounter::NONE),
@@ -305,7 +312,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
 
     fn answer_error(&mut self, error: FlowError) {
         self.exchange.leave_unanswered(match error {
-            FlowError::OwnerUnreachable => Unanswered::OwnerUnreachable,
+            FlowError::CoordinatorUnreachable => Unanswered::CoordinatorUnreachable,
             FlowError::TimedOut => Unanswered::TimedOut,
             FlowError::FailuresUnknown => Unanswered::FailuresUnknown,
             FlowError::NoDirectory => self.unanswered.unwrap_or(Unanswered::NoServer),

@@ -76,7 +76,7 @@ impl<'a> BindExchange<'a> {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&verdict, RefusalReason::StillWrong, Failed::Here(password)).await;
             }
-            BindPlan::Stopped(verdict) => Box::pin(self.answer_stopped(&verdict)).await,
+            BindPlan::Blocked(verdict) => Box::pin(self.answer_blocked(&verdict)).await,
             BindPlan::Decide(attempt, step) => FlowDriver::new(self, attempt).run(*step).await,
             BindPlan::Forward => match Box::pin(self.ask_directory()).await {
                 Ok(answer) => Box::pin(self.pass_answer(answer)).await,
@@ -123,10 +123,10 @@ impl<'a> BindExchange<'a> {
         self.report().suppressed(key, name, failed, reason, worker.now());
     }
 
-    async fn answer_stopped(&mut self, verdict: &Verdict) {
+    async fn answer_blocked(&mut self, verdict: &Verdict) {
         self.write_refusal(verdict).await;
         self.session.record_ending(Ending::Refused(verdict.code()));
-        self.report().stopped(self.request.name());
+        self.report().blocked(self.request.name());
     }
 
     async fn write_refusal(&mut self, verdict: &Verdict) {

@@ -19,7 +19,7 @@ pub enum BindPlan {
     /// The same wrong password for this name was rejected before.
     Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
     /// The source is blocked because the account has reached the guess limit.
-    Stopped(Arc<Verdict>),
+    Blocked(Arc<Verdict>),
     /// Perform the steps of the decision, beginning with this one.
     Decide(Attempt, Box<Step<Ticket>>),
     /// Forward a bind that the cache does not cover: without a password, or with a version that the proxy does not know.
@@ -35,7 +35,7 @@ impl std::fmt::Debug for BindPlan {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Answer { .. } => f.write_str("Answer"),
-            Self::Stopped(_) => f.write_str("Stopped"),
+            Self::Blocked(_) => f.write_str("Stopped"),
             Self::Decide(..) => f.write_str("Decide"),
             Self::Forward => f.write_str("Forward"),
             Self::ForwardOpaque(layer) => write!(f, "ForwardOpaque({layer:?})"),
@@ -91,7 +91,7 @@ impl BindPlan {
                 shared.metrics.cache_lookup(true);
                 Self::Answer { verdict, name: credential.name, password: PasswordCounter::one(&credential.digest) }
             }
-            Lookup::Stopped(verdict) => Self::Stopped(verdict),
+            Lookup::Blocked(verdict) => Self::Blocked(verdict),
             Lookup::Open(attempt, step) => {
                 shared.metrics.cache_lookup(attempt.flow.was_remembered());
                 Self::Decide(attempt, Box::new(step))

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::lockout_witnesses::BeforeRejection;
 use bindproxy_core::account::{AccountState, ClockSample, Lockout};
-use bindproxy_core::decision::ask_owner::RETRY_PAUSE;
+use bindproxy_core::decision::ask_coordinator::RETRY_PAUSE;
 use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
 
@@ -15,13 +15,13 @@ use crate::session::link::OwnConnection;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::health::sickness::Sickness;
+use crate::upstream::health::degradation::Degradation;
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
-use crate::upstream::service_account::{ReadError, Reader, is_patient};
+use crate::upstream::service_account::{ReadError, ServiceAccount, is_patient};
 
 /// Time limit for a read that the bind can do without. If the soft lockout needs the read, the request timeout applies
 /// instead.
@@ -48,11 +48,11 @@ impl BindExchange<'_> {
         refused_at: Option<&Arc<Address>>,
     ) -> Result<Read, Unanswered> {
         let worker = self.session.worker.clone();
-        let (reader, timeout, configured) = worker.with_settings(|settings| {
+        let (service_account, timeout, configured) = worker.with_settings(|settings| {
             let configured = settings.config.lockout_policy.as_ref().map(Lockout::from);
-            (settings.targets.reader.clone(), settings.request_timeout, configured)
+            (settings.targets.service_account.clone(), settings.request_timeout, configured)
         });
-        let Some(reader) = reader else {
+        let Some(service_account) = service_account else {
             // A reload has removed `directory` since the bind began.
             let server = ServerTags::of_read(&self.attach(Need::SimpleBind).await?.target().name, None);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: configured });
@@ -60,7 +60,7 @@ impl BindExchange<'_> {
         let (began, mut pause, mut failed_probe) = (worker.now(), Duration::ZERO, None);
         loop {
             let limit = if is_needed || is_patient() { timeout } else { OPTIONAL_READ_TIMEOUT };
-            let (server, read) = self.read_once(&reader, limit, refused_at, failed_probe.take()).await?;
+            let (server, read) = self.read_once(&service_account, limit, refused_at, failed_probe.take()).await?;
             let read = match read {
                 Ok(read) => read,
                 Err(failed) => {
@@ -68,7 +68,7 @@ impl BindExchange<'_> {
                     continue;
                 }
             };
-            self.note_read(&reader, &server, read.as_ref(), refused_at.is_some());
+            self.note_read(&service_account, &server, read.as_ref(), refused_at.is_some());
             let tags = ServerTags::of_read(&server, read.as_ref().ok());
             let found = match read.inspect_err(|error| tracing::debug!(%error, "cannot read the state of an account")) {
                 Ok(state) => Found::Account(state),
@@ -83,7 +83,7 @@ impl BindExchange<'_> {
                 }
             };
             self.account_found_at = matches!(found, Found::Account(_)).then(|| server.clone());
-            let directory = reader.directory(&server);
+            let directory = service_account.directory(&server);
             let (kind, lockout) = (directory.as_ref().map(|it| it.kind), directory.and_then(|it| it.lockout));
             return Ok(Read { found, server: tags, kind, lockout: lockout.or(configured) });
         }
@@ -92,7 +92,7 @@ impl BindExchange<'_> {
     /// Records what a read shows about the account's protection, and compares it with the read made before a rejection.
     fn note_read(
         &mut self,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         server: &Arc<str>,
         read: Result<&AccountState, &ReadError>,
         was_rejected: bool,
@@ -101,17 +101,17 @@ impl BindExchange<'_> {
         let Ok(state) = read else { return };
         let before = self.last_read.replace(BeforeRejection::of(state));
         let is_comparable = was_rejected && self.account_found_at.as_ref() == Some(server);
-        reader.note_lockout(server, state, before.filter(|_| is_comparable));
-        if state.gap.is_some() && !reader.is_in_bases(server, &state.dn) {
+        service_account.note_lockout(server, state, before.filter(|_| is_comparable));
+        if state.gap.is_some() && !service_account.is_in_bases(server, &state.dn) {
             self.gap = None;
         }
     }
 
     /// Gives the account reader a clock sample, taken from a failed bind, for the server that has just answered.
     pub(super) fn measure_clock(&self, sample: ClockSample) {
-        let reader = self.session.worker.with_settings(|settings| settings.targets.reader.clone());
-        if let Some((reader, attached)) = reader.zip(self.session.link.attached()) {
-            reader.measure_clock(&attached.target().name, sample);
+        let service_account = self.session.worker.with_settings(|settings| settings.targets.service_account.clone());
+        if let Some((service_account, attached)) = service_account.zip(self.session.link.attached()) {
+            service_account.measure_clock(&attached.target().name, sample);
         }
     }
 
@@ -129,7 +129,7 @@ impl BindExchange<'_> {
     /// previous try found its idle connection dead.
     async fn read_once(
         &mut self,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         limit: Duration,
         refused_at: Option<&Arc<Address>>,
         failed_probe: Option<FailedProbe>,
@@ -141,7 +141,7 @@ impl BindExchange<'_> {
             if let Some(failed) = &failed_probe {
                 worker.pool.note_replacement(failed, own);
             }
-            own.read_account(&worker.pool, reader, bind.name(), limit).await
+            own.read_account(&worker.pool, service_account, bind.name(), limit).await
         };
         let read_elsewhere = async |target: &Arc<Target>| {
             let Some(mut other) = worker.pool.checkout_for_reading(target, limit).await else {
@@ -195,7 +195,7 @@ impl BindExchange<'_> {
         // otherwise never see a bind fail, and would keep its clients.
         match read {
             Ok(Err(ReadError::Failed(code))) => {
-                attached.address().note_suspicious_bind(bind, BindAnswer::Errs(Sickness::BindsFail(code)))
+                attached.address().note_suspicious_bind(bind, BindAnswer::Errs(Degradation::BindsFail(code)))
             }
             Ok(Err(ReadError::Exchange(ExchangeError::Lost(_)))) => {
                 attached.address().note_suspicious_bind(bind, BindAnswer::DROPPED)

@@ -1,6 +1,6 @@
 //! Reports the outcome of a bind to the metrics, the log, and the device reports.
 
-use bindproxy_core::decision::judge::{Stop, StoppedSources};
+use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
@@ -11,7 +11,7 @@ use tracing::level_filters::LevelFilter;
 use super::answer::Answer;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
-use crate::gate::NewStop;
+use crate::gate::NewBlock;
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, Refusal, Unanswered};
@@ -95,29 +95,29 @@ impl<'a> BindReport<'a> {
     }
 
     /// Counts a bind from a blocked source. Its password may be correct, so it does not count as a device's failure.
-    pub(in crate::session) fn stopped(self, name: &[u8]) {
-        let (decision, reason) = described(RefusalReason::Stopped);
+    pub(in crate::session) fn blocked(self, name: &[u8]) {
+        let (decision, reason) = described(RefusalReason::Blocked);
         self.rejected(name, decision, BindResult::InvalidCredentials, reason);
-        self.session.worker.shared.gate.record_blocked(name, self.session.source, Obstacle::Stopped);
-        Denial::Stopped.log(self.session.client_for_refusal(), || self.logged_name(name));
+        self.session.worker.shared.gate.record_blocked(name, self.session.source, Obstacle::Blocked);
+        Denial::Blocked.log(self.session.client_for_refusal(), || self.logged_name(name));
     }
 
-    pub(super) fn new_stop(self, bind: &Bind, stop: &Stop) {
+    pub(super) fn new_block(self, bind: &Bind, block: &Block) {
         let Session { worker, listener, source, .. } = self.session;
         let at = worker.shared.gate.time().now();
-        let stopped = if stop.sources == StoppedSources::All { "every source" } else { "this source" };
+        let blocked = if block.sources == BlockedSources::All { "every source" } else { "this source" };
         tracing::warn!(
             name = %self.logged_name(bind.name()),
             %source,
-            seconds = at.until(stop.until).as_secs(),
-            "too many passwords were tried for an account, so {stopped} is blocked for it, even with the correct password"
+            seconds = at.until(block.until).as_secs(),
+            "too many passwords were tried for an account, so {blocked} is blocked for it, even with the correct password"
         );
         let listener = listener.name.to_string();
-        worker.shared.gate.note_stop(NewStop {
+        worker.shared.gate.note_block(NewBlock {
             name: bind.name().into(),
             source: *source,
             listener,
-            stop: stop.clone(),
+            block: block.clone(),
             at,
         });
     }
@@ -179,7 +179,7 @@ impl<'a> BindReport<'a> {
             Some(true) if !class.is_right() => Failed::InShadow { passwords, avoidable: true },
             // A locked or disabled account rejects the correct password too, so the rejection does not show that the
             // password is old.
-            in_shadow if !is_wrong => Failed::Barred { passwords, is_in_shadow: in_shadow.is_some() },
+            in_shadow if !is_wrong => Failed::LockedOrDisabled { passwords, is_in_shadow: in_shadow.is_some() },
             Some(avoidable) => Failed::InShadow { passwords, avoidable },
             None => Failed::Forwarded(passwords),
         };
@@ -197,7 +197,7 @@ impl<'a> BindReport<'a> {
         if let Some(denial) = Denial::of_bind(reason) {
             denial.log(self.session.client_for_refusal(), || self.logged_name(bind.name()));
         }
-        if let RefusalReason::HeldBack { began_at: Some(failures) } = reason {
+        if let RefusalReason::Throttled { began_at: Some(failures) } = reason {
             tracing::warn!(
                 name = %self.logged_name(bind.name()),
                 source = %self.session.source,
@@ -210,8 +210,10 @@ impl<'a> BindReport<'a> {
     pub(super) fn unprotected(self, bind: &Bind, reason: UnprotectedAttempt) {
         let worker = &self.session.worker;
         worker.shared.metrics.unprotected_attempt(reason);
-        let reader = worker.with_settings(|settings| settings.targets.reader.clone());
-        if reason != UnprotectedAttempt::TooManyLogins || reader.is_none_or(|reader| !reader.note_too_many_logins()) {
+        let service_account = worker.with_settings(|settings| settings.targets.service_account.clone());
+        if reason != UnprotectedAttempt::TooManyLogins
+            || service_account.is_none_or(|service_account| !service_account.note_too_many_logins())
+        {
             return;
         }
         worker.shared.metrics.lockout_safe(false);
@@ -241,15 +243,15 @@ fn described(reason: RefusalReason) -> (BindDecision, &'static str) {
     match reason {
         RefusalReason::StillWrong => (BindDecision::CacheRejected, "the password is cached as incorrect"),
         RefusalReason::Coalesced => (BindDecision::Coalesced, "an identical bind has just failed"),
-        RefusalReason::HeldBack { began_at: _ } => {
+        RefusalReason::Throttled { began_at: _ } => {
             (BindDecision::LockoutRefused, "soft lockout throttled the password to prevent a lockout")
         }
         RefusalReason::NoAccount => {
             (BindDecision::LockoutRefused, "no account has this name, and softLockout.unresolvedNames is Refuse")
         }
         RefusalReason::Sprayed => (BindDecision::SprayRefused, "the password is being sprayed across many accounts"),
-        RefusalReason::Stopped => {
-            (BindDecision::SourceStopped, "the source is blocked for this account after too many guesses")
+        RefusalReason::Blocked => {
+            (BindDecision::SourceBlocked, "the source is blocked for this account after too many guesses")
         }
     }
 }

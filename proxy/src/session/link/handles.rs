@@ -19,7 +19,7 @@ use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::Pool;
 use crate::upstream::pool::probing_read::ProbedRead;
 use crate::upstream::routing::Routing;
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 
 /// Sends requests and receives answers. The methods are those of [`Attachment`].
 pub struct Traffic<'a>(&'a mut Attachment);
@@ -121,11 +121,11 @@ impl OwnConnection<'_> {
     pub fn read_account(
         &mut self,
         pool: &Pool,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         name: &[u8],
         limit: Duration,
     ) -> impl Future<Output = ProbedRead> {
-        pool.read_account(self.0, reader, name, limit)
+        pool.read_account(self.0, service_account, name, limit)
     }
 
     pub async fn shows_account(&mut self, routing: &Routing, bind: &Bind) -> bool {

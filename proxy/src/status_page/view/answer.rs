@@ -29,14 +29,14 @@ impl Mark {
             Finding::NothingWrong | Finding::OldPassword if explanation.can_log_in == Some(true) => Self::Good,
             Finding::NothingWrong | Finding::OldPassword | Finding::Unknown => Self::Unknown,
             Finding::Guesses
-            | Finding::HeldBack
+            | Finding::Throttled
             | Finding::MustChangePassword
             | Finding::NotNow
             | Finding::NoAccount => Self::Warn,
             Finding::LockedByOldPassword
             | Finding::LockedByGuesses
             | Finding::LockedElsewhere
-            | Finding::Stopped
+            | Finding::Blocked
             | Finding::Disabled
             | Finding::AccountExpired
             | Finding::DirectoryDown => Self::Locked,
@@ -71,7 +71,7 @@ impl Mark {
 pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration) -> Markup {
     let mark = Mark::of(explanation);
     let has_remedy =
-        !explanation.entries.is_empty() || explanation.finding == Finding::HeldBack || explanation.stop.is_some();
+        !explanation.entries.is_empty() || explanation.finding == Finding::Throttled || explanation.block.is_some();
     // The search text may be only a part of the name, which is not enough to clear cached failures.
     let exact_name = explanation.bind_names.first().unwrap_or(&explanation.name);
     let (sources, others) = explanation.sources();
@@ -93,7 +93,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
             @if visitor.role >= Role::Flusher && has_remedy {
                 div.foot {
                     a.button.quiet href=(query("/status/forget", exact_name)) { "Clear cached failures…" }
-                    @if explanation.stop.is_some() {
+                    @if explanation.block.is_some() {
                         span { "Ends the block, for the attacker too." }
                     } @else {
                         span { "Only needed when the " em { "correct" } " password is rejected." }
@@ -129,16 +129,16 @@ fn who(person: &Person) -> Markup {
 /// Renders what the directories report about the account, as far as it explains the summary sentence above.
 fn account(explanation: &Explanation, now: Duration) -> Markup {
     let accounts = || explanation.directories.iter().filter_map(|directory| directory.account.as_ref());
-    let is_stopped = explanation
+    let is_rejected = explanation
         .devices
         .iter()
-        .any(|device| !device.is_in_shadow && device.certainly_suppressed() > device.held_back);
+        .any(|device| !device.is_in_shadow && device.certainly_suppressed() > device.throttled);
     let changed = accounts().filter_map(|account| account.password_changed.as_deref()).max();
     let is_locked = accounts().any(|account| account.locked);
     html! {
         p {
             @if explanation.can_log_in == Some(true) { "The account is not locked. " }
-            @if explanation.finding == Finding::Stopped { "bindproxy rejects even the correct password, because it cannot distinguish the user from an attacker. " }
+            @if explanation.finding == Finding::Blocked { "bindproxy rejects even the correct password, because it cannot distinguish the user from an attacker. " }
             @if let Some(changed) = changed.and_then(|changed| words::distance(changed, now)) {
                 "The password was changed " (changed) ". "
             }
@@ -146,7 +146,7 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
                 "The last login through bindproxy was " (words::length(seconds.max(1))) " ago. "
             }
             @if is_locked { "Until the account is unlocked, the directory rejects even the correct password. " }
-            @if explanation.finding == Finding::OldPassword && is_stopped {
+            @if explanation.finding == Finding::OldPassword && is_rejected {
                 "bindproxy rejects the " @if !explanation.directories.is_empty() { "old " } "password before the directory counts it. "
             }
             @if explanation.elsewhere.as_ref().is_some_and(|elsewhere| elsewhere.incomplete.is_none()) {
@@ -159,8 +159,8 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
 /// Shows the hint of a device or place, or the unlock command, as code where it ends a step.
 fn with_code(step: &str, explanation: &Explanation) -> Markup {
     let places = explanation.elsewhere.iter().flat_map(|elsewhere| &elsewhere.places).map(|place| &place.hint);
-    let stopped = explanation.stop.iter().flat_map(|stop| &stop.sources).map(|source| &source.hint);
-    let hints = explanation.devices.iter().map(|device| &device.hint).chain(places).chain(stopped).flatten();
+    let blocked = explanation.block.iter().flat_map(|block| &block.sources).map(|source| &source.hint);
+    let hints = explanation.devices.iter().map(|device| &device.hint).chain(places).chain(blocked).flatten();
     let hints = hints.chain(&explanation.unlock_command);
     let parts = hints.filter_map(|hint| Some((step.strip_suffix(hint)?, hint))).max_by_key(|(_, hint)| hint.len());
     html! {

@@ -31,7 +31,7 @@ fn habit(origin: &Origin<'_>) -> Option<String> {
     if origin.guesses() {
         return Some(format!("{} different passwords", device.passwords));
     }
-    if device.only_held_back {
+    if device.only_throttled {
         return Some("throttled, may be correct".to_owned());
     }
     if !origin.repeats() {
@@ -71,7 +71,7 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
                     dt { "Rejected by bindproxy" }
                     dd {
                         (counted(device.certainly_rejected(), "time"))
-                        @if device.held_back > 0 { small { (number(device.held_back)) " of them throttled" } }
+                        @if device.throttled > 0 { small { (number(device.throttled)) " of them throttled" } }
                         @if device.blocked > 0 { small { (number(device.blocked)) " of them during a block" } }
                         small { (number(device.forwarded)) " more reached the directory" }
                     }

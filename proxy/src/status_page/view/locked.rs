@@ -1,6 +1,6 @@
 //! The users whose accounts the directory has locked, or for whom the proxies have blocked a source.
 
-use bindproxy_help_desk::api::{LockedAccount, LockedAccounts, StoppedAccount};
+use bindproxy_help_desk::api::{BlockedAccount, LockedAccount, LockedAccounts};
 use bindproxy_help_desk::words::locks_may_be_missing;
 use maud::{Markup, html};
 
@@ -12,23 +12,23 @@ use crate::status_page::words;
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
-    let LockedAccounts { accounts, truncated, truncated_by, error, stopped, more_stopped, unlisted_stopped: _ } =
+    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, more_blocked, unlisted_blocked: _ } =
         locked;
-    let only_stopped = stopped.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
-    let people = accounts.len() + only_stopped.count();
+    let only_blocked = blocked.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
+    let people = accounts.len() + only_blocked.count();
     html! {
         section.card aria-labelledby="l" {
             div.head {
                 h2 id="l" { (title) }
                 @if people > 0 {
-                    span { (words::counted(people as u64, "person")) @if *truncated || *more_stopped { " or more" } }
+                    span { (words::counted(people as u64, "person")) @if *truncated || *more_blocked { " or more" } }
                 }
             }
             @if people > 0 {
                 table {
                     thead { tr { th { "User" } th { "Cause" } th { "Access returns" } } }
                     tbody {
-                        @for account in stopped { (stopped_row(account)) }
+                        @for account in blocked { (blocked_row(account)) }
                         @for account in accounts { (row(account)) }
                     }
                 }
@@ -44,13 +44,13 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
     }
 }
 
-fn stopped_row(StoppedAccount { person, stop, sentence: _ }: &StoppedAccount) -> Markup {
+fn blocked_row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -> Markup {
     html! {
         tr {
             td { (with_login(person)) }
-            td { "Blocked after too many guesses" small { "Cannot log in " (stop.place()) } }
+            td { "Blocked after too many guesses" small { "Cannot log in " (block.place()) } }
             td data-l="Access returns" {
-                "in " (words::length(stop.remaining_seconds)) small { "or with a new password" }
+                "in " (words::length(block.remaining_seconds)) small { "or with a new password" }
             }
         }
     }

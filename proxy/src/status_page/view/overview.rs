@@ -47,10 +47,10 @@ impl Overview<'_> {
                 offenders.offenders.retain(|device| !is_own(device));
                 if let Some(person) = &explanation.person {
                     locked.accounts.retain(|account| account.person.dn != person.dn);
-                    let listed = locked.stopped.extract_if(.., |account| account.person.dn == person.dn).count();
-                    if listed == 0 && explanation.stop.is_some() && locked.unlisted_stopped > 0 {
-                        locked.unlisted_stopped -= 1;
-                        locked.more_stopped = locked.unlisted_stopped > 0 || !explanation.missing.is_empty();
+                    let listed = locked.blocked.extract_if(.., |account| account.person.dn == person.dn).count();
+                    if listed == 0 && explanation.block.is_some() && locked.unlisted_blocked > 0 {
+                        locked.unlisted_blocked -= 1;
+                        locked.more_blocked = locked.unlisted_blocked > 0 || !explanation.missing.is_empty();
                     }
                 }
                 (explanation.sentence.clone(), answer::answer(explanation, visitor, now))

@@ -53,7 +53,7 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
                     @if account.failures_hidden { "failure count unknown" } @else {
                         (words::counted(account.failures.into(), "failure")) " counted"
                     }
-                    @if let Some(held_back) = account.held_back { ", " (held_back.in_words()) }
+                    @if let Some(throttled) = account.throttled { ", " (throttled.in_words()) }
                     @if let Some(changed) = &account.entry_changed {
                         @if let Some(changed) = words::distance(changed, now) { ", entry changed " (changed) }
                     }
@@ -73,8 +73,8 @@ fn state(account: &AccountReport) -> Markup {
         must_change_password,
         password_expired,
         not_now,
-        stop,
-        held_back,
+        block,
+        throttled,
         unsure,
         lock_hidden,
         lock_may_be_over,
@@ -85,7 +85,7 @@ fn state(account: &AccountReport) -> Markup {
         entry_changed: _,
         failures: _,
         failures_hidden: _,
-        held_back_from: _,
+        throttled_from: _,
         refusals: _,
         max_failures: _,
         failures_within_seconds: _,
@@ -100,8 +100,8 @@ fn state(account: &AccountReport) -> Markup {
         @else if *account_expired { span.tag.bad { "Expired" } }
         @else if *must_change_password || *password_expired { span.tag.warn { "Password expired" } }
         @else if *not_now { span.tag.warn { "Not allowed now" } }
-        @else if stop.is_some() { span.tag.bad { "Blocked by bindproxy" } }
-        @else if held_back.is_some() { span.tag.warn { "Unknown passwords throttled" } }
+        @else if block.is_some() { span.tag.bad { "Blocked by bindproxy" } }
+        @else if throttled.is_some() { span.tag.warn { "Unknown passwords throttled" } }
         @else if unsure.is_some() || *lock_hidden { span.tag.warn { "Unknown" } }
         @else { span.tag.good { "Not locked" } }
     }

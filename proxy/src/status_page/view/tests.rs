@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use bindproxy_help_desk::api::{
-    AccountReport, ClusterReport, DayReport, DirectoryReport, Elsewhere, ExplainedEntry, Explanation, HeldBack,
-    LockedAccount, LockedAccounts, MemberReport, MemberStanding, Offender, Offenders, People, Person, Place, Report,
-    StatusReport, Unresolved, UpstreamReport,
+    AccountReport, ClusterReport, DayReport, DirectoryReport, Elsewhere, ExplainedEntry, Explanation, LockedAccount,
+    LockedAccounts, MemberReport, MemberStanding, Offender, Offenders, People, Person, Place, Report, StatusReport,
+    Throttled, Unresolved, UpstreamReport,
 };
 use bindproxy_help_desk::finding::{Account, Coverage, Diagnosis, Failures, History};
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth, UpstreamReason};
@@ -163,7 +163,7 @@ fn pod() -> PodStatus {
         config_error_since: None,
         ready: true,
         draining: false,
-        held_back: false,
+        kept_unready: false,
         state_file: None,
         upstreams: vec![UpstreamHealth {
             name: "dc1".to_owned(),
@@ -185,7 +185,7 @@ fn report() -> Report {
     let day = |day: &str, prevented| DayReport {
         day: day.to_owned(),
         refused: 300 * prevented,
-        held_back: 0,
+        throttled: 0,
         forwarded: 20,
         lockouts_prevented: Some(prevented),
     };
@@ -283,11 +283,11 @@ fn the_overview_answers_the_five_help_desk_questions() {
 
 #[test]
 fn the_details_distinguish_known_good_known_bad_stale_and_unknown_passwords() {
-    for (held_back, known_good, words) in [
-        (HeldBack::Unproven, true, "unknown and stale passwords are throttled"),
-        (HeldBack::Repeated, false, "the last attempt is reserved for a new password"),
+    for (throttled, known_good, words) in [
+        (Throttled::Unproven, true, "unknown and stale passwords are throttled"),
+        (Throttled::Repeated, false, "the last attempt is reserved for a new password"),
     ] {
-        let account = AccountReport { held_back: Some(held_back), ..account(None) };
+        let account = AccountReport { throttled: Some(throttled), ..account(None) };
         let alice = Explanation { known_good, ..explanation(person("amoreau", "Alice Moreau"), account, Vec::new()) };
         let html = shown("held-back.html", "alice", Some(Ok(alice)));
         assert!(html.contains(words) && html.contains("Incorrect passwords"), "{words}");
@@ -323,7 +323,8 @@ fn the_unlock_command_is_shown_as_code() {
 fn a_lockout_caused_elsewhere_is_not_blamed_on_sources_that_only_run_into_it() {
     let alice = person("amoreau", "Alice Moreau");
     let from = |source, place, refused| device(alice.clone(), source, place, refused, 9 * MINUTE, MINUTE);
-    let phone = Offender { forwarded: 6, barred: 6, unchecked_passwords: 1, ..from("10.20.4.50", "Calendar", 0) };
+    let phone =
+        Offender { forwarded: 6, locked_or_disabled: 6, unchecked_passwords: 1, ..from("10.20.4.50", "Calendar", 0) };
     let tablet = from("10.20.4.51", "Chat", 40);
     let locked = AccountReport { failures: 5, ..account(Some(23 * MINUTE)) };
     let explained = explanation(alice.clone(), locked.clone(), vec![phone, tablet]);

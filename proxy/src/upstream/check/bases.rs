@@ -10,8 +10,8 @@ use super::trial_bind::{TrialBind, is_within};
 use crate::codec::search::{Entry, Filter, Search};
 use crate::codec::{build, code};
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, ReaderView, View, is_server_fault};
-use crate::upstream::service_account::{CheckLogin, Reader};
+use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, is_server_fault};
+use crate::upstream::service_account::{CheckLogin, ServiceAccount};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";
@@ -19,7 +19,7 @@ const CONTEXT_CSN: &str = "contextCSN";
 pub(super) struct Inspection<'a> {
     /// The rootDSE, or `None` if the server hides it.
     pub(super) root: Option<&'a Entry>,
-    pub(super) reader: Option<&'a Reader>,
+    pub(super) service_account: Option<&'a ServiceAccount>,
     pub(super) trial: Option<TrialBind>,
     /// True if a base entry without a `contextCSN` would count against the server.
     pub(super) expects_csn: bool,
@@ -33,7 +33,8 @@ impl Inspection<'_> {
     pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
-        let has_configured_bases = self.reader.is_some_and(|reader| !reader.configured_bases().is_empty());
+        let has_configured_bases =
+            self.service_account.is_some_and(|service_account| !service_account.configured_bases().is_empty());
         let mut view = View { is_unsynchronized, has_configured_bases, ..View::default() };
         // A domain controller says in its rootDSE whether it is synchronized, and shows anonymous clients nothing else.
         let has_bases = !self.root.is_some_and(super::is_domain_controller);
@@ -44,8 +45,8 @@ impl Inspection<'_> {
             view.bind_answer = trial.run(&mut connection, &bases, &view.anonymous, self.limit).await;
         }
         let mut fresh = Some(connection);
-        if let Some(reader) = self.reader.filter(|_| has_bases) {
-            self.view_as(reader, &mut view, &mut fresh, kept).await;
+        if let Some(service_account) = self.service_account.filter(|_| has_bases) {
+            self.view_as(service_account, &mut view, &mut fresh, kept).await;
         } else {
             kept.take_if(|it| !it.address.distance.is_far());
         }
@@ -60,32 +61,33 @@ impl Inspection<'_> {
 
     async fn view_as(
         &self,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         view: &mut View,
         fresh: &mut Option<UpstreamConnection>,
         kept: &mut Option<UpstreamConnection>,
     ) {
-        if reader.id().is_some() {
-            view.reader = ReaderView::Unanswered;
+        if service_account.id().is_some() {
+            view.service_account = ServiceAccountView::Unanswered;
         }
         let Some(mut connection) = kept.take().or_else(|| fresh.take_if(|it| it.is_clean())) else { return };
-        match reader.log_in_for_check(&mut connection, self.limit).await {
+        match service_account.log_in_for_check(&mut connection, self.limit).await {
             CheckLogin::Accepted => {
-                view.reader = ReaderView::LoggedIn(self.read_all(&mut connection, &self.bases()).await);
+                view.service_account =
+                    ServiceAccountView::LoggedIn(self.read_all(&mut connection, &self.bases()).await);
                 *kept = connection.is_clean().then_some(connection);
                 return;
             }
-            CheckLogin::NoAccount => view.reader = ReaderView::Missing,
+            CheckLogin::NoAccount => view.service_account = ServiceAccountView::Missing,
             CheckLogin::Failed(code) if is_server_fault(code) => view.bind_answer = Some(BindAnswer::of(code)),
             CheckLogin::Failed(code::OPERATIONS_ERROR | code::OTHER) | CheckLogin::Unknown => {}
-            CheckLogin::Failed(_) => view.reader = ReaderView::Unknown,
+            CheckLogin::Failed(_) => view.service_account = ServiceAccountView::Unknown,
         }
         fresh.get_or_insert(connection);
     }
 
     /// Returns the suffixes of the server, or with `directory.baseDNs` those bases and their suffixes.
     fn bases(&self) -> Vec<String> {
-        let configured = self.reader.map_or(&[][..], Reader::configured_bases);
+        let configured = self.service_account.map_or(&[][..], ServiceAccount::configured_bases);
         let mut bases = self.root.map(policy_discovery::suffixes).unwrap_or_default();
         // Suffixes such as `cn=accesslog` and `cn=config` hold no people, and may differ between healthy servers.
         bases.retain(|suffix| !suffix.is_empty() && !suffix.to_ascii_lowercase().starts_with("cn="));

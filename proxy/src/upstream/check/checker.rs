@@ -23,7 +23,7 @@ use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::connect::Dialer;
 use crate::upstream::connection::implicit_login::FirstUse;
 use crate::upstream::health::address::Observation;
-use crate::upstream::health::view::{ReaderView, View};
+use crate::upstream::health::view::{ServiceAccountView, View};
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
 use crate::upstream::targets::Targets;
@@ -75,7 +75,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
         // If one server rejects the service account, log it in again at every server. The account may have been deleted
         // from the whole directory, and an old logged-in connection to another server would make only the first server
         // look empty.
-        let may_keep = views(targets.checked()).iter().all(|(_, view)| view.reader != ReaderView::Missing);
+        let may_keep =
+            views(targets.checked()).iter().all(|(_, view)| view.service_account != ServiceAccountView::Missing);
         let is_checked = |it: &UpstreamConnection| it.idle_for(dialer.clock.now()) < 2 * interval;
         kept.lock().retain(|connection| may_keep && targets.is_checked(&connection.target) && is_checked(connection));
         // Without health checks one success is enough. Waiting for a second would keep a server that is back out of use
@@ -202,7 +203,7 @@ impl Round {
         let views = views(self.targets.checked());
         let inspection = Inspection {
             root: root.as_ref(),
-            reader: self.targets.reader.as_deref(),
+            service_account: self.targets.service_account.as_deref(),
             trial: TrialBind::due(&address, &views),
             expects_csn: self.expects_csn(),
             limit,

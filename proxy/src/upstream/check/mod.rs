@@ -25,7 +25,7 @@ use super::health::view::View;
 use super::server::Target;
 use super::server::addresses::Address;
 use super::server::mark::CheckMark;
-use super::service_account::Reader;
+use super::service_account::ServiceAccount;
 use super::targets::Targets;
 use crate::codec::search::{Entry, Filter, Scope, Search};
 use crate::codec::{build, code, oid};
@@ -126,7 +126,7 @@ pub async fn inspect(
     dialer: &Dialer,
     target: &Arc<Target>,
     present: &Targets,
-    reader: Option<&Reader>,
+    service_account: Option<&ServiceAccount>,
     limit: Duration,
 ) -> Result<(Option<Entry>, View), CheckError> {
     // The view is compared with the views of the servers in `present`, so it must be read with the same rights.
@@ -135,7 +135,7 @@ pub async fn inspect(
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (connection, root) = found.map_err(|errors| CheckError::most_informative(errors, limit))?;
     // An unreplicated copy has no `contextCSN`, and is a valid destination.
-    let inspection = bases::Inspection { root: root.as_ref(), reader, trial: None, expects_csn: false, limit };
+    let inspection = bases::Inspection { root: root.as_ref(), service_account, trial: None, expects_csn: false, limit };
     let mut logged_in = None;
     let view = inspection.view(connection, &mut logged_in).await;
     if let Some(connection) = &mut logged_in {

@@ -13,14 +13,14 @@ pub enum BoundAs {
     Somebody,
     /// The proxy's own service account. No client may act as it, so the connection is checked out like one of
     /// `Somebody`.
-    Reader(ReaderId),
+    ServiceAccount(ServiceAccountId),
     /// The proxy cannot tell, or the connection holds state that the next session would notice. It is never reused.
     Unknown,
 }
 
 /// Identifies a service account with one password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ReaderId(pub u64);
+pub struct ServiceAccountId(pub u64);
 
 impl BoundAs {
     /// Returns the identity after `bind` was answered with `code`, which is `None` if the answer was no BindResponse.
@@ -53,9 +53,9 @@ mod tests {
         let anonymous = Bind::simple(1, "", b"");
         assert_eq!(BoundAs::Somebody.after(&anonymous, Some(0)), BoundAs::Anonymous);
         assert_eq!(BoundAs::Somebody.after(&anonymous, Some(48)), BoundAs::Somebody);
-        let reader = BoundAs::Reader(ReaderId(1));
-        assert_eq!(reader.after(&anonymous, Some(0)), BoundAs::Anonymous);
-        assert_eq!(reader.after(&anonymous, Some(48)), BoundAs::Somebody);
+        let service_account = BoundAs::ServiceAccount(ServiceAccountId(1));
+        assert_eq!(service_account.after(&anonymous, Some(0)), BoundAs::Anonymous);
+        assert_eq!(service_account.after(&anonymous, Some(48)), BoundAs::Somebody);
         assert_eq!(BoundAs::Anonymous.after(&anonymous, None), BoundAs::Unknown);
         for (name, password) in [("uid=alice", &b"secret"[..]), ("uid=alice", b""), ("", b"secret")] {
             for code in [0, 49, 52] {

@@ -20,7 +20,7 @@ use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 
-use self::bound_as::{BoundAs, ReaderId};
+use self::bound_as::{BoundAs, ServiceAccountId};
 use self::message_ids::MessageIds;
 use super::server::Target;
 use super::server::addresses::Address;
@@ -191,8 +191,8 @@ impl UpstreamConnection {
     }
 
     /// Returns whether the directory runs the next operation as this service account.
-    pub(super) fn is_reader(&self, reader: ReaderId) -> bool {
-        self.bound_as == BoundAs::Reader(reader)
+    pub(super) fn is_service_account(&self, service_account: ServiceAccountId) -> bool {
+        self.bound_as == BoundAs::ServiceAccount(service_account)
     }
 
     /// Prevents the connection from being reused by another session.
@@ -229,9 +229,9 @@ impl UpstreamConnection {
         rest >= PROBE_AFTER_IDLE && !self.address.safe_idle_time.lock().covers(rest, now)
     }
 
-    /// Returns whether an account can be read without a login. `reader` is `None` if accounts are read anonymously.
-    pub(super) fn can_read(&self, reader: Option<ReaderId>) -> bool {
-        self.bound_as == reader.map_or(BoundAs::Anonymous, BoundAs::Reader)
+    /// Returns whether an account can be read without a login. `service_account` is `None` if accounts are read anonymously.
+    pub(super) fn can_read(&self, service_account: Option<ServiceAccountId>) -> bool {
+        self.bound_as == service_account.map_or(BoundAs::Anonymous, BoundAs::ServiceAccount)
     }
 
     /// Returns whether another connection to the same address has broken since this one last answered.
@@ -414,13 +414,13 @@ impl UpstreamConnection {
     pub(super) async fn log_in(
         &mut self,
         bind: &Bind,
-        reader: ReaderId,
+        service_account: ServiceAccountId,
         limit: Duration,
     ) -> Result<(u32, Option<Verdict>), ExchangeError> {
         let (answer, peek) = self.bind(bind, limit).await?;
         let result = result::code_of(&answer, &peek).unwrap_or(code::PROTOCOL_ERROR);
         if result == code::SUCCESS && self.bound_as == BoundAs::Somebody {
-            self.bound_as = BoundAs::Reader(reader);
+            self.bound_as = BoundAs::ServiceAccount(service_account);
         }
         Ok((result, Verdict::from_response(&answer, &peek).ok()))
     }

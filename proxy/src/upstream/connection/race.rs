@@ -23,7 +23,7 @@ pub async fn first_success<T, E, Attempt: Future<Output = Result<T, E>>>(
     attempt: impl Fn(Arc<Address>) -> Attempt,
 ) -> Result<T, Vec<E>> {
     if addresses.iter().any(|address| address.is_healthy()) {
-        addresses.retain(|address| address.health().sickness().is_none());
+        addresses.retain(|address| address.health().degradation().is_none());
     }
     let head_start = limit / u32::try_from(addresses.len().clamp(1, MAX_HEAD_STARTS)).unwrap_or(u32::MAX);
     let (mut waiting, mut running, mut errors) =

@@ -6,13 +6,13 @@ use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
+use super::degradation::{Degradation, Diagnosis};
 use super::failed_logins::{FailedLogins, LoginHash};
 use super::last_checks::{ComparedViews, LastChecks};
 use super::outage::{Failure, MAX_SERVER_PAUSE, Outage};
 use super::proof::Proof;
-use super::sickness::{Diagnosis, Sickness};
 use super::suffix_use::FailingSuffixes;
-use super::view::{ReaderView, View};
+use super::view::{ServiceAccountView, View};
 use super::withdrawal::Withdrawal;
 use crate::config::HealthCheck;
 
@@ -37,9 +37,9 @@ pub enum Observation<'a> {
     BindAnswered { login: Option<&'a [u8]> },
     /// A client's bind has got no answer within `limit`.
     BindTimedOut { login: LoginHash, limit: Duration, policy: &'a HealthCheck, now: ProcessTick },
-    /// A known-good password is rejected. `is_distrusted` is true if the negative cache has seen this server reject
+    /// A known-good password is rejected. `is_suspect` is true if the negative cache has seen this server reject
     /// known-good passwords for many names.
-    RefusedGoodPassword { login: LoginHash, is_distrusted: bool, now: ProcessTick },
+    RefusedGoodPassword { login: LoginHash, is_suspect: bool, now: ProcessTick },
     /// Another address has accepted this login, or has failed it too.
     LoginElsewhere { login: LoginHash, is_accepted: bool, now: ProcessTick },
     /// A domain controller has found no logon server for this login.
@@ -72,7 +72,7 @@ pub struct AddressHealth {
     pub(super) check_diagnosis: Option<Diagnosis>,
     /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
     /// is that entries are missing.
-    pub(super) read_fault: Option<Sickness>,
+    pub(super) read_fault: Option<Degradation>,
     /// True from the first check that makes the server look empty, before a second check has confirmed that.
     looks_empty: bool,
     /// When the server last showed no sign of missing entries.
@@ -106,8 +106,8 @@ impl AddressHealth {
             Observation::BindTimedOut { login, limit, policy, now } => {
                 self.failed_logins.timed_out(login, limit, policy, now);
             }
-            Observation::RefusedGoodPassword { login, is_distrusted, now } => {
-                self.failed_logins.refused_good_password(login, is_distrusted, now);
+            Observation::RefusedGoodPassword { login, is_suspect, now } => {
+                self.failed_logins.refused_good_password(login, is_suspect, now);
             }
             Observation::LoginElsewhere { login, is_accepted: true, now } => self.accepted_elsewhere(login, now),
             Observation::LoginElsewhere { login, is_accepted: false, now } => {
@@ -129,7 +129,7 @@ impl AddressHealth {
             self.is_down(),
             self.lacks_entries(),
             self.lacks_entries() && !self.may_have_users(),
-            self.sickness().is_some(),
+            self.degradation().is_some(),
             self.has_recent_failure(),
             !is_preferred,
             !self.has_worked,
@@ -138,7 +138,7 @@ impl AddressHealth {
 
     /// Returns true if the address is neither down nor degraded. It may have failed a check or two.
     pub fn is_healthy(&self) -> bool {
-        !self.is_down() && self.sickness().is_none()
+        !self.is_down() && self.degradation().is_none()
     }
 
     pub fn is_down(&self) -> bool {
@@ -183,20 +183,20 @@ impl AddressHealth {
         self.outage.is_some_and(|outage| outage.is_down && outage.last == Failure::Tls)
     }
 
-    pub fn sickness(&self) -> Option<Sickness> {
-        self.sickness_by_checks().or(self.failed_logins.sickness())
+    pub fn degradation(&self) -> Option<Degradation> {
+        self.degradation_by_checks().or(self.failed_logins.degradation())
     }
 
-    pub(super) fn sickness_by_checks(&self) -> Option<Sickness> {
-        self.check_diagnosis.as_ref().map(|diagnosis| diagnosis.sickness)
+    pub(super) fn degradation_by_checks(&self) -> Option<Degradation> {
+        self.check_diagnosis.as_ref().map(|diagnosis| diagnosis.degradation)
     }
 
     fn lacks_entries(&self) -> bool {
-        self.sickness_by_checks().is_some_and(Sickness::lacks_entries)
+        self.degradation_by_checks().is_some_and(Degradation::lacks_entries)
     }
 
     pub fn diagnosis(&self) -> Option<Diagnosis> {
-        self.check_diagnosis.clone().or_else(|| self.failed_logins.sickness().map(Diagnosis::from))
+        self.check_diagnosis.clone().or_else(|| self.failed_logins.degradation().map(Diagnosis::from))
     }
 
     /// Returns a failing suffix that makes the server degraded while clients use it, as reported by
@@ -256,7 +256,7 @@ impl AddressHealth {
     /// Returns true if neither a check nor a client has been able to read an entry for longer than a server could
     /// merely be pausing.
     pub fn has_lost_database(&self, now: ProcessTick) -> bool {
-        self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.sickness.lacks_entries())
+        self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.degradation.lacks_entries())
             && self.is_long_degraded(now)
             && now.since(self.last_successful_search) >= MAX_SERVER_PAUSE
     }
@@ -264,7 +264,7 @@ impl AddressHealth {
     /// Returns true if the server answers reads of its rootDSE but not of its base entry, even if it also lacks
     /// entries.
     pub fn reads_time_out(&self) -> bool {
-        matches!(self.read_fault.or(self.sickness_by_checks()), Some(Sickness::BaseUnanswered(_)))
+        matches!(self.read_fault.or(self.degradation_by_checks()), Some(Degradation::BaseUnanswered(_)))
     }
 
     /// Returns true if a client's request has failed since the server last worked.
@@ -274,7 +274,7 @@ impl AddressHealth {
 
     /// Returns true if the server responds, and lacks only its `contextCSN`.
     pub fn may_be_complete(&self) -> bool {
-        self.sickness_by_checks() == Some(Sickness::Incomplete) && self.may_have_users()
+        self.degradation_by_checks() == Some(Degradation::Incomplete) && self.may_have_users()
     }
 
     /// Returns true if an anonymous search can show whether the server has its entries.
@@ -371,7 +371,7 @@ impl AddressHealth {
         let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
         self.may_be_partial_copy = latest.lacks_context_csn_of(others);
         let symptoms = latest.symptoms(others, has_lacked_entries, hides_entries);
-        self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.sickness == Sickness::Empty);
+        self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.degradation == Degradation::Empty);
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
         self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
 
@@ -382,15 +382,15 @@ impl AddressHealth {
         let is_confirmed =
             policy.failure_threshold == 1 || self.check_diagnosis.is_some() || earlier.iter().any(matters);
         let [earlier_fault, fault] = [&earlier, &symptoms].map(|symptoms| {
-            let mut sicknesses = symptoms.iter().filter(|it| matters(it)).map(|it| it.diagnosis.sickness);
-            sicknesses.find(|it| matches!(it, Sickness::BaseFails(_) | Sickness::BaseUnanswered(_)))
+            let mut degradations = symptoms.iter().filter(|it| matters(it)).map(|it| it.diagnosis.degradation);
+            degradations.find(|it| matches!(it, Degradation::BaseFails(_) | Degradation::BaseUnanswered(_)))
         });
         self.read_fault = earlier_fault.and(fault);
         if !symptoms.iter().any(matters) {
             self.last_worked = *at;
         }
         let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
-        if found.as_ref().is_some_and(|it| it.sickness.lacks_entries()) && found != self.check_diagnosis {
+        if found.as_ref().is_some_and(|it| it.degradation.lacks_entries()) && found != self.check_diagnosis {
             self.withdrawal.withdraw_all();
         }
         self.has_failed_request &= found.is_some();
@@ -415,7 +415,7 @@ impl AddressHealth {
         // A server that hides its entries from the check looks the same after it was rebuilt without them. The only
         // sign is that it refuses a password which another server accepts. If the old proof stood, the empty server
         // would get clients again after a minute.
-        if self.failed_logins.sickness() == Some(Sickness::RefusesGoodPasswords) {
+        if self.failed_logins.degradation() == Some(Degradation::RefusesGoodPasswords) {
             self.proof = Proof::None;
         }
     }
@@ -423,7 +423,7 @@ impl AddressHealth {
     /// Returns true if the server is degraded only because it reports entries as missing, which it may merely hide from
     /// the checks.
     pub fn may_hide_entries(&self) -> bool {
-        self.sickness_by_checks() == Some(Sickness::Empty) && self.outage.is_none()
+        self.degradation_by_checks() == Some(Degradation::Empty) && self.outage.is_none()
     }
 
     /// Returns true if the server may be in the middle of its initial replication, so that one user's login says
@@ -448,7 +448,7 @@ impl AddressHealth {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.
         match self.answered_view().filter(|_| self.lacks_entries()) {
-            Some(view) if view.reader == ReaderView::Missing || !view.denies_something() => {
+            Some(view) if view.service_account == ServiceAccountView::Missing || !view.denies_something() => {
                 vec![String::from_utf8_lossy(name).into_owned()]
             }
             Some(view) => view.missing_bases().cloned().collect(),
@@ -459,18 +459,14 @@ impl AddressHealth {
     fn showed_entry(&mut self) {
         self.proof = Proof::HasEntries;
         // A copy without a `contextCSN` is skipped again as soon as another server shows one.
-        self.check_diagnosis.take_if(|diagnosis| matches!(diagnosis.sickness, Sickness::Empty | Sickness::Incomplete));
+        self.check_diagnosis
+            .take_if(|diagnosis| matches!(diagnosis.degradation, Degradation::Empty | Degradation::Incomplete));
     }
 
     /// Ends the degraded states that have expired. Returns the failed binds that must be withdrawn from the negative
     /// cache, because the server turned out to lack its entries when it rejected them. Each is returned once.
-    pub fn sweep(
-        &mut self,
-        is_distrusted: bool,
-        is_any_healthy: bool,
-        now: ProcessTick,
-    ) -> Option<ProvisionalFailures> {
-        self.failed_logins.sweep(is_distrusted, is_any_healthy, now);
+    pub fn sweep(&mut self, is_suspect: bool, is_any_healthy: bool, now: ProcessTick) -> Option<ProvisionalFailures> {
+        self.failed_logins.sweep(is_suspect, is_any_healthy, now);
         if !self.lacks_entries() {
             return self.withdrawal.take_due();
         }

@@ -3,8 +3,8 @@
 use bindproxy_core::time::ProcessTick;
 
 use super::address::AddressHealth;
+use super::degradation::Degradation;
 use super::outage::time_until_down;
-use super::sickness::Sickness;
 use crate::config::HealthCheck;
 
 /// What a session does about its connection.
@@ -56,27 +56,27 @@ impl AddressHealth {
             // ever, although a healthy server is there.
             return if is_silent { Advice::CutOff } else { Advice::Leave };
         }
-        let Some((sickness, last_checks)) = self.sickness_by_checks().zip(self.last_checks.as_ref()) else {
+        let Some((degradation, last_checks)) = self.degradation_by_checks().zip(self.last_checks.as_ref()) else {
             return Advice::Stay;
         };
-        match self.read_fault.unwrap_or(sickness) {
-            Sickness::BaseUnanswered(_) if is_silent => Advice::CutOff,
-            Sickness::BaseUnanswered(_) | Sickness::BaseFails(_) | Sickness::NotSynchronized => Advice::Leave,
+        match self.read_fault.unwrap_or(degradation) {
+            Degradation::BaseUnanswered(_) if is_silent => Advice::CutOff,
+            Degradation::BaseUnanswered(_) | Degradation::BaseFails(_) | Degradation::NotSynchronized => Advice::Leave,
             _ if self.has_failed_request => Advice::Leave,
             // Rebuilding a server closes all its connections. If one from before the change is still open, the server
             // was not rebuilt: an administrator has only tightened the access rules. That client can go on working, so
             // it stays until one of its requests fails. A newer connection may lead to an empty database, whose
             // searches find nothing.
-            Sickness::Empty | Sickness::Incomplete if opened >= last_checks.changed_after => Advice::Leave,
+            Degradation::Empty | Degradation::Incomplete if opened >= last_checks.changed_after => Advice::Leave,
             // The connection is older than the change (see above), or the degradation affects only binds. Disconnecting
             // a client that is already logged in would interrupt work that succeeds.
-            Sickness::Empty
-            | Sickness::Incomplete
-            | Sickness::BindsFail(_)
-            | Sickness::BindsUnanswered(_)
-            | Sickness::Disconnects
-            | Sickness::RefusesGoodPasswords
-            | Sickness::NoLogonServer => Advice::Stay,
+            Degradation::Empty
+            | Degradation::Incomplete
+            | Degradation::BindsFail(_)
+            | Degradation::BindsUnanswered(_)
+            | Degradation::Disconnects
+            | Degradation::RefusesGoodPasswords
+            | Degradation::NoLogonServer => Advice::Stay,
         }
     }
 }

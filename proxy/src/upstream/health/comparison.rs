@@ -4,8 +4,8 @@
 //! does. If that alone made a server degraded, all servers of such a site would be. So an entry that is reported as
 //! missing counts only if another server shows it.
 
-use super::sickness::{Diagnosis, Sickness};
-use super::view::{BaseAnswer, Bases, BindAnswer, ReaderView, View, answer_for};
+use super::degradation::{Degradation, Diagnosis};
+use super::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, answer_for};
 
 /// Something that is wrong with a server.
 #[derive(Debug)]
@@ -15,9 +15,9 @@ pub(super) struct Symptom {
     pub(super) is_partial: bool,
 }
 
-impl From<Sickness> for Symptom {
-    fn from(sickness: Sickness) -> Self {
-        Self { diagnosis: sickness.into(), is_partial: false }
+impl From<Degradation> for Symptom {
+    fn from(degradation: Degradation) -> Self {
+        Self { diagnosis: degradation.into(), is_partial: false }
     }
 }
 
@@ -37,21 +37,23 @@ impl View {
     /// server that was read anonymously would look empty compared with one that was read as the service account.
     pub(super) fn symptoms(&self, others: &[&Self], hides_entries: bool) -> Vec<Symptom> {
         if self.is_unsynchronized {
-            return vec![Sickness::NotSynchronized.into()];
+            return vec![Degradation::NotSynchronized.into()];
         }
-        let mut as_reader = others.iter().filter_map(|other| other.as_reader());
-        let mut symptoms = match &self.reader {
-            ReaderView::LoggedIn(own) => self.symptoms_of_bases(own, as_reader, hides_entries),
+        let mut as_service_account = others.iter().filter_map(|other| other.as_service_account());
+        let mut symptoms = match &self.service_account {
+            ServiceAccountView::LoggedIn(own) => self.symptoms_of_bases(own, as_service_account, hides_entries),
             // If every server rejects the service account, the configuration is wrong and no server is to blame.
-            ReaderView::Missing if !hides_entries && as_reader.next().is_some() => vec![Sickness::Empty.into()],
-            ReaderView::Missing | ReaderView::Unknown | ReaderView::Unanswered => {
+            ServiceAccountView::Missing if !hides_entries && as_service_account.next().is_some() => {
+                vec![Degradation::Empty.into()]
+            }
+            ServiceAccountView::Missing | ServiceAccountView::Unknown | ServiceAccountView::Unanswered => {
                 self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), hides_entries)
             }
         };
         let bind_answer = self.bind_answer.and_then(|answer| match answer {
             BindAnswer::Checked => None,
-            BindAnswer::Fails(sickness) => Some(sickness),
-            BindAnswer::Errs(sickness) => others.iter().any(|other| other.checks_binds(self)).then_some(sickness),
+            BindAnswer::Fails(degradation) => Some(degradation),
+            BindAnswer::Errs(degradation) => others.iter().any(|other| other.checks_binds(self)).then_some(degradation),
         });
         symptoms.extend(bind_answer.map(Symptom::from));
         symptoms
@@ -83,16 +85,16 @@ impl View {
             // A suffix that fails at every server while another one works, such as a database that only refers
             // elsewhere, is normal for the site. It counts only if it works at another server, or if nothing works
             // here.
-            let sickness = match *answer {
-                BaseAnswer::Fails(code) => (works_elsewhere || !is_any_working).then_some(Sickness::BaseFails(code)),
+            let degradation = match *answer {
+                BaseAnswer::Fails(code) => (works_elsewhere || !is_any_working).then_some(Degradation::BaseFails(code)),
                 BaseAnswer::Unanswered(limit) => {
-                    (works_elsewhere || !is_any_working).then_some(Sickness::BaseUnanswered(limit))
+                    (works_elsewhere || !is_any_working).then_some(Degradation::BaseUnanswered(limit))
                 }
-                BaseAnswer::Errs(code) => works_elsewhere.then_some(Sickness::BaseFails(code)),
-                BaseAnswer::Dropped => works_elsewhere.then_some(Sickness::Disconnects),
-                BaseAnswer::Missing => (works_elsewhere && !hides_entries).then_some(Sickness::Empty),
+                BaseAnswer::Errs(code) => works_elsewhere.then_some(Degradation::BaseFails(code)),
+                BaseAnswer::Dropped => works_elsewhere.then_some(Degradation::Disconnects),
+                BaseAnswer::Missing => (works_elsewhere && !hides_entries).then_some(Degradation::Empty),
                 BaseAnswer::Unsynchronized => {
-                    elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Sickness::Incomplete)
+                    elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Degradation::Incomplete)
                 }
                 BaseAnswer::Synchronized
                 | BaseAnswer::Entry
@@ -103,8 +105,8 @@ impl View {
             // A suffix that every server reports as missing is most likely hidden, and may well be the one that holds
             // the users. So it counts as working. Otherwise an unused empty database on the same server would take the
             // whole server out of use.
-            has_healthy_base |= sickness.is_none() && (works(*answer) || *answer == BaseAnswer::Missing);
-            found.extend(sickness.map(|sickness| Diagnosis { sickness, base: Some(base.clone()) }));
+            has_healthy_base |= degradation.is_none() && (works(*answer) || *answer == BaseAnswer::Missing);
+            found.extend(degradation.map(|degradation| Diagnosis { degradation, base: Some(base.clone()) }));
         }
         let is_partial = has_healthy_base && !self.has_configured_bases;
         found.into_iter().map(|diagnosis| Symptom { diagnosis, is_partial }).collect()
@@ -116,14 +118,14 @@ pub(super) mod tests {
     use super::BaseAnswer::{
         Dropped, Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown, Unsynchronized,
     };
-    use super::Sickness::{BaseFails, BaseUnanswered, Empty, Incomplete};
+    use super::Degradation::{BaseFails, BaseUnanswered, Empty, Incomplete};
     use super::*;
 
     const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(3);
 
     impl View {
-        fn sickness(&self, others: &[&Self]) -> Option<Sickness> {
-            self.symptoms(others, false).first().map(|symptom| symptom.diagnosis.sickness)
+        fn degradation(&self, others: &[&Self]) -> Option<Degradation> {
+            self.symptoms(others, false).first().map(|symptom| symptom.diagnosis.degradation)
         }
     }
 
@@ -137,8 +139,8 @@ pub(super) mod tests {
 
     #[test]
     fn a_failing_base_degrades_a_server_if_it_works_elsewhere_or_no_base_works() {
-        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Sickness>); 19] = [
-            (&[Dropped], &[Entry], Some(Sickness::Disconnects)),
+        let table: [(&[BaseAnswer], &[BaseAnswer], Option<Degradation>); 19] = [
+            (&[Dropped], &[Entry], Some(Degradation::Disconnects)),
             (&[Dropped], &[Dropped], None),
             (&[Errs(1)], &[Entry], Some(BaseFails(1))),
             (&[Errs(1)], &[Errs(1)], None),
@@ -159,7 +161,7 @@ pub(super) mod tests {
             (&[], &[Entry], None),
         ];
         for (own, other, expected) in table {
-            assert_eq!(view(own).sickness(&[&view(other)]), expected, "{own:?} beside {other:?}");
+            assert_eq!(view(own).degradation(&[&view(other)]), expected, "{own:?} beside {other:?}");
         }
     }
 
@@ -180,20 +182,21 @@ pub(super) mod tests {
     fn a_bind_error_counts_only_if_a_populated_server_checks_the_same_bind() {
         let binding = |base, code: Option<u32>| View { bind_answer: code.map(BindAnswer::of), ..view(&[base]) };
         let others = [(Entry, Some(49)), (Entry, Some(53)), (Entry, None), (Missing, Some(49))];
-        let found = others.map(|(base, code)| binding(Entry, Some(53)).sickness(&[&binding(base, code)]));
-        assert_eq!(found, [Some(Sickness::BindsFail(53)), None, None, None]);
-        assert_eq!(binding(Entry, Some(52)).sickness(&[]), Some(Sickness::BindsFail(52)));
+        let found = others.map(|(base, code)| binding(Entry, Some(53)).degradation(&[&binding(base, code)]));
+        assert_eq!(found, [Some(Degradation::BindsFail(53)), None, None, None]);
+        assert_eq!(binding(Entry, Some(52)).degradation(&[]), Some(Degradation::BindsFail(52)));
     }
 
     #[test]
     fn only_the_answers_to_the_same_identity_are_compared() {
-        let reading = |answer| View { reader: ReaderView::LoggedIn(bases(&[answer])), ..view(&[Missing]) };
-        let lacking = View { reader: ReaderView::Missing, ..view(&[Entry]) };
-        assert_eq!(view(&[Missing]).sickness(&[&reading(Entry)]), None);
-        assert_eq!(reading(Unsynchronized).sickness(&[&view(&[Synchronized])]), None);
-        assert_eq!(reading(Unsynchronized).sickness(&[&reading(Synchronized)]), Some(Incomplete));
-        assert_eq!(lacking.sickness(&[&reading(Missing)]), Some(Empty));
-        assert_eq!(lacking.sickness(&[&lacking]), None);
+        let reading =
+            |answer| View { service_account: ServiceAccountView::LoggedIn(bases(&[answer])), ..view(&[Missing]) };
+        let lacking = View { service_account: ServiceAccountView::Missing, ..view(&[Entry]) };
+        assert_eq!(view(&[Missing]).degradation(&[&reading(Entry)]), None);
+        assert_eq!(reading(Unsynchronized).degradation(&[&view(&[Synchronized])]), None);
+        assert_eq!(reading(Unsynchronized).degradation(&[&reading(Synchronized)]), Some(Incomplete));
+        assert_eq!(lacking.degradation(&[&reading(Missing)]), Some(Empty));
+        assert_eq!(lacking.degradation(&[&lacking]), None);
         assert!(reading(Missing).has_more_than(&lacking));
     }
 
@@ -201,7 +204,7 @@ pub(super) mod tests {
     fn a_view_has_more_entries_when_the_base_entry_or_its_context_csn_appears() {
         let gains = |before, now| view(&[now]).has_more_than(&view(&[before]));
         let promoted = View { is_unsynchronized: true, ..View::default() };
-        assert_eq!(promoted.sickness(&[]), Some(Sickness::NotSynchronized));
+        assert_eq!(promoted.degradation(&[]), Some(Degradation::NotSynchronized));
         assert!(promoted.may_be_incomplete() && View::default().has_more_than(&promoted));
         assert!(gains(Missing, Entry) && gains(Missing, Forbidden) && gains(Entry, Synchronized));
         assert!(

@@ -15,7 +15,7 @@ use std::time::Duration;
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
 
-use super::sickness::Sickness;
+use super::degradation::Degradation;
 use crate::codec::code;
 use crate::config::HealthCheck;
 
@@ -58,7 +58,7 @@ pub(super) struct FailedLogins {
     /// The number of "no logon server" answers since the last time that no such failure was on record.
     unchecked_logins: u32,
     /// True while the server rejects the known-good passwords of many names, as counted by the negative cache.
-    is_distrusted: bool,
+    is_suspect: bool,
     ejection: Option<Ejection>,
 }
 
@@ -67,21 +67,21 @@ struct FailedLogin {
     login: LoginHash,
     /// The kind of degradation that the server has if this failure was its fault. `None` if the login fails at another
     /// server too, so that it is not evidence against this one.
-    symptom: Option<Sickness>,
+    symptom: Option<Degradation>,
     at: ProcessTick,
 }
 
 /// The server was found to be at fault. It is skipped at first, and then on probation.
 #[derive(Clone, Copy, Debug)]
 struct Ejection {
-    sickness: Sickness,
+    degradation: Degradation,
     at: ProcessTick,
     is_on_probation: bool,
 }
 
 impl FailedLogins {
-    pub(super) fn sickness(&self) -> Option<Sickness> {
-        self.ejection.filter(|it| !it.is_on_probation).map(|it| it.sickness)
+    pub(super) fn degradation(&self) -> Option<Degradation> {
+        self.ejection.filter(|it| !it.is_on_probation).map(|it| it.degradation)
     }
 
     pub(super) fn has_timeouts(&self) -> bool {
@@ -90,54 +90,54 @@ impl FailedLogins {
 
     /// Returns true if so many logins fail here that their results at other servers matter.
     pub(super) fn has_many(&self) -> bool {
-        self.is_distrusted || self.has_many_timeouts || self.is_frequent(Sickness::NoLogonServer)
+        self.is_suspect || self.has_many_timeouts || self.is_frequent(Degradation::NoLogonServer)
     }
 
     /// Returns true if this login should go to another server.
     pub(super) fn needs_redispatch(&self, login: LoginHash) -> bool {
-        self.suspected_sickness(login).is_some()
+        self.suspected_degradation(login).is_some()
     }
 
-    pub(super) fn refused_good_password(&mut self, login: LoginHash, is_distrusted: bool, now: ProcessTick) {
-        self.is_distrusted = is_distrusted;
-        self.failed(login, Sickness::RefusesGoodPasswords, now);
+    pub(super) fn refused_good_password(&mut self, login: LoginHash, is_suspect: bool, now: ProcessTick) {
+        self.is_suspect = is_suspect;
+        self.failed(login, Degradation::RefusesGoodPasswords, now);
     }
 
     pub(super) fn timed_out(&mut self, login: LoginHash, limit: Duration, policy: &HealthCheck, now: ProcessTick) {
         self.timeouts_in_a_row = self.timeouts_in_a_row.saturating_add(1);
         self.has_many_timeouts = self.timeouts_in_a_row >= policy.failure_threshold;
-        self.failed(login, Sickness::BindsUnanswered(limit), now);
+        self.failed(login, Degradation::BindsUnanswered(limit), now);
     }
 
     pub(super) fn found_no_logon_server(&mut self, login: LoginHash, now: ProcessTick) {
         self.unchecked_logins = self.unchecked_logins.saturating_add(1);
-        self.failed(login, Sickness::NoLogonServer, now);
+        self.failed(login, Degradation::NoLogonServer, now);
     }
 
     /// Notes that the server has answered a bind, with any result. So it does not hang, and the earlier timeouts were
     /// those of single logins, such as people who did not confirm their second factor.
     pub(super) fn answered(&mut self) {
         (self.timeouts_in_a_row, self.has_many_timeouts) = (0, false);
-        self.logins.retain(|it| !matches!(it.symptom, Some(Sickness::BindsUnanswered(_))));
-        self.ejection.take_if(|it| matches!(it.sickness, Sickness::BindsUnanswered(_)));
+        self.logins.retain(|it| !matches!(it.symptom, Some(Degradation::BindsUnanswered(_))));
+        self.ejection.take_if(|it| matches!(it.degradation, Degradation::BindsUnanswered(_)));
     }
 
     pub(super) fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
-        if let Some(sickness) = self.suspected_sickness(login) {
-            self.eject(sickness, now);
+        if let Some(degradation) = self.suspected_degradation(login) {
+            self.eject(degradation, now);
         }
     }
 
     pub(super) fn failed_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
         // Failures during the ejection are noted too. A phone with an old password fails at the standby then, and later
         // at the primary, which is on probation. That must not eject the primary again.
-        if self.needs_redispatch(login) || self.sickness().is_some() {
+        if self.needs_redispatch(login) || self.degradation().is_some() {
             self.remember(FailedLogin { login, symptom: None, at: now });
         }
     }
 
-    pub(super) fn sweep(&mut self, is_distrusted: bool, is_any_healthy: bool, now: ProcessTick) {
-        self.is_distrusted = is_distrusted;
+    pub(super) fn sweep(&mut self, is_suspect: bool, is_any_healthy: bool, now: ProcessTick) {
+        self.is_suspect = is_suspect;
         let mut logins = std::mem::take(&mut self.logins);
         logins.retain(|it| {
             let is_one_of_many = it.symptom.is_some_and(|symptom| self.is_frequent(symptom));
@@ -146,23 +146,23 @@ impl FailedLogins {
         self.logins = logins;
         self.ejection = self
             .ejection
-            .filter(|it| self.is_frequent(it.sickness) && now.since(it.at) < EJECTION_TIME + PROBATION_TIME)
+            .filter(|it| self.is_frequent(it.degradation) && now.since(it.at) < EJECTION_TIME + PROBATION_TIME)
             .map(|it| Ejection { is_on_probation: now.since(it.at) >= EJECTION_TIME, ..it });
         // A degraded server is tried after those that are down. If the writable controller is behind the same broken
         // link, everybody in the branch office would wait for it, although this one has most of their passwords cached.
-        self.ejection.take_if(|it| it.sickness == Sickness::NoLogonServer && !is_any_healthy);
-        let mut symptoms = self.logins.iter().filter_map(|it| it.symptom).chain(self.ejection.map(|it| it.sickness));
-        if !symptoms.any(|symptom| symptom == Sickness::NoLogonServer) {
+        self.ejection.take_if(|it| it.degradation == Degradation::NoLogonServer && !is_any_healthy);
+        let mut symptoms = self.logins.iter().filter_map(|it| it.symptom).chain(self.ejection.map(|it| it.degradation));
+        if !symptoms.any(|symptom| symptom == Degradation::NoLogonServer) {
             self.unchecked_logins = 0;
         }
     }
 
-    fn failed(&mut self, login: LoginHash, symptom: Sickness, now: ProcessTick) {
+    fn failed(&mut self, login: LoginHash, symptom: Degradation, now: ProcessTick) {
         // This login fails at another server too, so the password is to blame.
         if self.logins.iter().any(|it| it.login == login && it.symptom.is_none()) {
             return;
         }
-        let is_relapse = self.ejection.is_some_and(|it| discriminant(&it.sickness) == discriminant(&symptom));
+        let is_relapse = self.ejection.is_some_and(|it| discriminant(&it.degradation) == discriminant(&symptom));
         if is_relapse && self.is_frequent(symptom) {
             self.eject(symptom, now);
         } else {
@@ -170,8 +170,8 @@ impl FailedLogins {
         }
     }
 
-    fn eject(&mut self, sickness: Sickness, now: ProcessTick) {
-        self.ejection = Some(Ejection { sickness, at: now, is_on_probation: false });
+    fn eject(&mut self, degradation: Degradation, now: ProcessTick) {
+        self.ejection = Some(Ejection { degradation, at: now, is_on_probation: false });
         // Forget the logins that would be redispatched. After the ejection they must come to this server again.
         // Otherwise the other server would accept them once more, and this one would be ejected without having been
         // tried.
@@ -186,14 +186,14 @@ impl FailedLogins {
 
     /// Returns the degradation that this login would prove if another server accepted it. One failure alone proves
     /// none.
-    fn suspected_sickness(&self, login: LoginHash) -> Option<Sickness> {
+    fn suspected_degradation(&self, login: LoginHash) -> Option<Degradation> {
         self.logins.iter().find(|it| it.login == login)?.symptom.filter(|symptom| self.is_frequent(*symptom))
     }
 
-    fn is_frequent(&self, symptom: Sickness) -> bool {
+    fn is_frequent(&self, symptom: Degradation) -> bool {
         match symptom {
-            Sickness::RefusesGoodPasswords => self.is_distrusted,
-            Sickness::NoLogonServer => self.unchecked_logins >= MIN_UNCHECKED_LOGINS,
+            Degradation::RefusesGoodPasswords => self.is_suspect,
+            Degradation::NoLogonServer => self.unchecked_logins >= MIN_UNCHECKED_LOGINS,
             _ => self.has_many_timeouts,
         }
     }
@@ -211,9 +211,9 @@ mod tests {
 
     fn after_three_refusals() -> FailedLogins {
         let mut failed = FailedLogins::default();
-        for (login, is_distrusted) in LOGINS.into_iter().zip([false, false, true]) {
+        for (login, is_suspect) in LOGINS.into_iter().zip([false, false, true]) {
             assert!(!failed.needs_redispatch(LOGINS[0]));
-            failed.refused_good_password(login, is_distrusted, second(0));
+            failed.refused_good_password(login, is_suspect, second(0));
         }
         failed
     }
@@ -225,7 +225,7 @@ mod tests {
         failed.accepted_elsewhere(LOGINS[3], second(10));
         failed.failed_elsewhere(LOGINS[0], second(10));
         failed.refused_good_password(LOGINS[0], true, second(20));
-        assert_eq!((failed.needs_redispatch(LOGINS[0]), failed.sickness()), (false, None));
+        assert_eq!((failed.needs_redispatch(LOGINS[0]), failed.degradation()), (false, None));
     }
 
     #[test]
@@ -242,23 +242,23 @@ mod tests {
     fn a_login_accepted_by_another_server_degrades_the_first_server_for_a_minute() {
         let mut failed = after_three_refusals();
         failed.accepted_elsewhere(LOGINS[0], second(10));
-        let sickness = [69, 70].map(|now| {
+        let degradation = [69, 70].map(|now| {
             failed.sweep(true, true, second(now));
-            failed.sickness()
+            failed.degradation()
         });
-        assert_eq!(sickness, [Some(Sickness::RefusesGoodPasswords), None]);
+        assert_eq!(degradation, [Some(Degradation::RefusesGoodPasswords), None]);
         assert!(!LOGINS.into_iter().any(|login| failed.needs_redispatch(login)));
     }
 
     #[test]
     fn on_probation_one_failed_login_ejects_the_server_unless_it_fails_everywhere() {
-        for (login, now, is_sick) in [(LOGINS[1], 99, true), (LOGINS[1], 100, false), (LOGINS[3], 99, false)] {
+        for (login, now, is_degraded) in [(LOGINS[1], 99, true), (LOGINS[1], 100, false), (LOGINS[3], 99, false)] {
             let mut failed = after_three_refusals();
             failed.accepted_elsewhere(LOGINS[0], second(10));
             failed.failed_elsewhere(LOGINS[3], second(65));
             failed.sweep(true, true, second(now));
             failed.refused_good_password(login, true, second(now));
-            assert_eq!(failed.sickness().is_some(), is_sick, "{login:?} at {now}");
+            assert_eq!(failed.degradation().is_some(), is_degraded, "{login:?} at {now}");
         }
     }
 
@@ -269,11 +269,11 @@ mod tests {
             failed.timed_out(LOGINS[number], limit, &policy, second(0));
             failed.needs_redispatch(LOGINS[0])
         });
-        assert_eq!((redispatched, failed.sickness()), ([false, false, true], None));
+        assert_eq!((redispatched, failed.degradation()), ([false, false, true], None));
         failed.accepted_elsewhere(LOGINS[0], second(1));
-        assert_eq!(failed.sickness(), Some(Sickness::BindsUnanswered(limit)));
+        assert_eq!(failed.degradation(), Some(Degradation::BindsUnanswered(limit)));
         failed.answered();
-        assert_eq!((failed.sickness(), failed.has_many()), (None, false));
+        assert_eq!((failed.degradation(), failed.has_many()), (None, false));
     }
 
     #[test]
@@ -284,12 +284,12 @@ mod tests {
             failed.found_no_logon_server(LOGINS[number], second(0));
             failed.needs_redispatch(LOGINS[0])
         });
-        assert_eq!((redispatched, failed.sickness()), ([false, false, true], None));
+        assert_eq!((redispatched, failed.degradation()), ([false, false, true], None));
         failed.accepted_elsewhere(LOGINS[0], second(1));
         let states = [true, false].map(|is_any_healthy| {
             failed.sweep(false, is_any_healthy, second(2));
-            (failed.sickness(), failed.has_many())
+            (failed.degradation(), failed.has_many())
         });
-        assert_eq!(states, [(Some(Sickness::NoLogonServer), true), (None, false)]);
+        assert_eq!(states, [(Some(Degradation::NoLogonServer), true), (None, false)]);
     }
 }

@@ -6,8 +6,8 @@
 use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
-use super::sickness::Sickness;
-use super::view::{ReaderView, View};
+use super::degradation::Degradation;
+use super::view::{ServiceAccountView, View};
 
 #[derive(Debug)]
 pub(super) struct LastChecks {
@@ -26,7 +26,7 @@ pub(super) struct Check {
     /// The last answered view after this check.
     pub(super) answered: View,
     /// True if the anonymous answers have changed since the service account last got one, as they do after a rebuild.
-    is_reader_outdated: bool,
+    is_service_account_outdated: bool,
 }
 
 /// The views of one address that other addresses are compared with.
@@ -42,15 +42,20 @@ pub struct ComparedViews {
 impl LastChecks {
     pub(super) fn after(before: Option<Self>, seen: View, at: ProcessTick) -> Self {
         let Some(before) = before else {
-            let latest = Check { answered: seen.clone(), seen, is_reader_outdated: false };
+            let latest = Check { answered: seen.clone(), seen, is_service_account_outdated: false };
             return Self { latest, previous: None, at, changed_after: ProcessTick(0) };
         };
         let answered = seen.completed_by(&before.latest.answered);
-        let is_reader_outdated = seen.reader == ReaderView::Unanswered
-            && (before.latest.is_reader_outdated || answered.anonymous != before.latest.answered.anonymous);
+        let is_service_account_outdated = seen.service_account == ServiceAccountView::Unanswered
+            && (before.latest.is_service_account_outdated || answered.anonymous != before.latest.answered.anonymous);
         let changed_after =
             if before.latest.answered.has_same_entries(&answered) { before.changed_after } else { before.at };
-        Self { latest: Check { seen, answered, is_reader_outdated }, previous: Some(before.latest), at, changed_after }
+        Self {
+            latest: Check { seen, answered, is_service_account_outdated },
+            previous: Some(before.latest),
+            at,
+            changed_after,
+        }
     }
 
     /// Returns true if `holds` is true for the views of both of the last two checks.
@@ -64,7 +69,7 @@ impl Check {
     pub(super) fn lacks_context_csn_of(&self, others: &[&ComparedViews]) -> bool {
         let responding: Vec<&View> = others.iter().filter(|it| it.latest.is_some()).map(|it| &it.answered).collect();
         let symptoms = self.answered.symptoms(&responding, true);
-        symptoms.iter().any(|it| it.diagnosis.sickness == Sickness::Incomplete && !it.is_partial)
+        symptoms.iter().any(|it| it.diagnosis.degradation == Degradation::Incomplete && !it.is_partial)
     }
 
     /// Returns what is wrong with the server, missing entries first.
@@ -83,10 +88,11 @@ impl Check {
         } else {
             self.answered.symptoms(&latest, hides_entries)
         };
-        symptoms.retain(|symptom| symptom.diagnosis.sickness.lacks_entries());
+        symptoms.retain(|symptom| symptom.diagnosis.degradation.lacks_entries());
         let faults = self.seen.symptoms(&latest, hides_entries).into_iter();
-        symptoms
-            .extend(faults.filter(|symptom| self.is_reader_outdated || !symptom.diagnosis.sickness.lacks_entries()));
+        symptoms.extend(
+            faults.filter(|symptom| self.is_service_account_outdated || !symptom.diagnosis.degradation.lacks_entries()),
+        );
         symptoms
     }
 
@@ -94,9 +100,9 @@ impl Check {
     /// replica that is down would become healthy when they stop showing their entries to anonymous clients.
     fn symptoms_beside_all_answers(&self, others: &[&ComparedViews], hides_entries: bool) -> Vec<Symptom> {
         let mut views: Vec<View> = others.iter().map(|other| other.answered.clone()).collect();
-        if matches!(self.answered.reader, ReaderView::Unknown | ReaderView::Unanswered) {
-            let seen_by_reader = others.iter().filter_map(|other| other.answered.as_reader());
-            views.extend(seen_by_reader.map(|bases| View { anonymous: bases.clone(), ..View::default() }));
+        if matches!(self.answered.service_account, ServiceAccountView::Unknown | ServiceAccountView::Unanswered) {
+            let seen_by_service_account = others.iter().filter_map(|other| other.answered.as_service_account());
+            views.extend(seen_by_service_account.map(|bases| View { anonymous: bases.clone(), ..View::default() }));
         }
         self.answered.symptoms(&Vec::from_iter(&views), hides_entries)
     }

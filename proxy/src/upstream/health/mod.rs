@@ -14,7 +14,7 @@
 //! ask for confirmation, or for a comparison with another server.
 //!
 //! There are two levels, because a host name may stand for several machines. Each [`address`] takes the observations,
-//! and is in an [`outage`], is degraded ([`sickness`]), or is healthy. Degradation shows in the [`comparison`] with
+//! and is in an [`outage`], is degraded ([`degradation`]), or is healthy. Degradation shows in the [`comparison`] with
 //! other servers, or in [`failed_logins`]. A [`server`] is down when no address can be reached ([`availability`]), and
 //! degraded when none is healthy.
 
@@ -23,12 +23,12 @@ pub(crate) mod advice;
 pub(crate) mod availability;
 pub(crate) mod canary_login;
 pub(crate) mod comparison;
+pub(crate) mod degradation;
 pub(crate) mod failed_logins;
 pub(crate) mod last_checks;
 pub(crate) mod outage;
 mod proof;
 pub(crate) mod server;
-pub(crate) mod sickness;
 mod suffix_use;
 pub(crate) mod view;
 mod withdrawal;

@@ -4,7 +4,7 @@
 //! them apart, a primary with stricter rules than its standby would be skipped for ever. Logins tell them apart: nobody
 //! can log in at an empty server except its `rootdn`, which needs no entry. So it takes two different names.
 
-use super::view::{ReaderView, View};
+use super::view::{ServiceAccountView, View};
 use crate::codec::dn::Dn;
 use crate::upstream::select::affinity::NameHash;
 
@@ -39,10 +39,10 @@ impl Proof {
     /// looks like, whatever it has hidden before. An unanswered read shows neither. If such a read ended the proof, one
     /// busy moment would cause the primary to be skipped until the standby rejects a write.
     pub(super) fn after_check(self, before: Option<&View>, view: &View) -> Self {
-        let had_reader = before.is_some_and(|before| before.reader != ReaderView::Missing);
-        let has_lost_reader = had_reader && view.reader == ReaderView::Missing;
+        let had_service_account = before.is_some_and(|before| before.service_account != ServiceAccountView::Missing);
+        let has_lost_service_account = had_service_account && view.service_account == ServiceAccountView::Missing;
         let shows_everything = !view.denies_something() && !view.has_unanswered_base();
-        if has_lost_reader || shows_everything { Self::None } else { self }
+        if has_lost_service_account || shows_everything { Self::None } else { self }
     }
 
     /// Returns the proof after a restart.
@@ -52,14 +52,16 @@ impl Proof {
     /// rejects the service account. That rejection is the sign of a rebuilt server, so the checks could not notice if
     /// this server came back empty.
     pub(super) fn after_restart(self, last: Option<&View>) -> Self {
-        if last.is_some_and(|view| view.reader == ReaderView::Missing) { Self::None } else { self }
+        if last.is_some_and(|view| view.service_account == ServiceAccountView::Missing) { Self::None } else { self }
     }
 }
 
 /// Returns true if this login proves nothing. If a server shows `dc=staff` and reports `dc=students` as missing, logins
 /// of staff do not show that it has the students.
 fn is_below_other_suffix(name: &[u8], view: &View) -> bool {
-    let Some(name) = Dn::parse(name).filter(|_| view.reader != ReaderView::Missing) else { return false };
+    let Some(name) = Dn::parse(name).filter(|_| view.service_account != ServiceAccountView::Missing) else {
+        return false;
+    };
     let holds_name = |base: &String| Dn::parse(base).is_some_and(|base| name.is_within(&base));
     view.shown_bases().any(holds_name) && !view.missing_bases().any(holds_name)
 }

@@ -9,7 +9,7 @@ use bindproxy_status::UpstreamReason;
 use super::address::AddressHealth;
 use super::availability::{Availability, ProbeResult, Transition};
 use super::canary_login::CanaryLogins;
-use super::sickness::Diagnosis;
+use super::degradation::Diagnosis;
 use crate::config::HealthCheck;
 
 /// For this long after a standby has refused a write, a primary that is down is checked every second. Writes fail until
@@ -30,7 +30,7 @@ pub struct Fault {
 pub enum State {
     Healthy,
     /// The server answers, but is used only while no other server is healthy.
-    Sick(Diagnosis),
+    Degraded(Diagnosis),
     Down(Fault),
 }
 
@@ -50,7 +50,7 @@ pub struct ServerHealth {
     has_served: bool,
     /// Kept until the server comes up after it was down.
     last_fault: Option<Fault>,
-    sickness: Option<Diagnosis>,
+    degradation: Option<Diagnosis>,
     watches: Watches,
     last_write_refused_elsewhere: Option<ProcessTick>,
     pub canary_logins: CanaryLogins,
@@ -81,14 +81,14 @@ impl ServerHealth {
     /// One empty machine behind a name with several addresses does not make the server degraded, because connections go
     /// to the others. But an address that has never answered is no such alternative.
     pub fn update_from_addresses(&mut self, addresses: impl Iterator<Item = impl Deref<Target = AddressHealth>>) {
-        let (mut sickness, mut is_any_healthy, mut watches) = (None, false, Watches::default());
+        let (mut degradation, mut is_any_healthy, mut watches) = (None, false, Watches::default());
         for address in addresses {
             is_any_healthy |= address.is_healthy() && address.has_worked();
-            sickness = sickness.or_else(|| address.diagnosis().filter(|_| !address.is_down()));
+            degradation = degradation.or_else(|| address.diagnosis().filter(|_| !address.is_down()));
             watches.logins |= address.has_many_failed_logins();
             watches.suffixes |= address.failing_suffix().is_some();
         }
-        (self.sickness, self.watches) = (sickness.filter(|_| !is_any_healthy), watches);
+        (self.degradation, self.watches) = (degradation.filter(|_| !is_any_healthy), watches);
     }
 
     pub fn watches(&self) -> Watches {
@@ -107,9 +107,9 @@ impl ServerHealth {
     }
 
     pub fn state(&self) -> State {
-        match (self.last_fault.as_ref().filter(|_| !self.is_up()), &self.sickness) {
+        match (self.last_fault.as_ref().filter(|_| !self.is_up()), &self.degradation) {
             (Some(fault), _) => State::Down(fault.clone()),
-            (None, Some(sickness)) => State::Sick(sickness.clone()),
+            (None, Some(degradation)) => State::Degraded(degradation.clone()),
             (None, None) => State::Healthy,
         }
     }
@@ -125,8 +125,8 @@ impl ServerHealth {
     }
 
     /// Returns true if the server's addresses make it degraded, whether it counts as up or not.
-    pub fn is_sick(&self) -> bool {
-        self.sickness.is_some()
+    pub fn is_degraded(&self) -> bool {
+        self.degradation.is_some()
     }
 
     /// Returns true if the server is down, or has failed since it last answered a check.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::sickness::Diagnosis;
+use super::degradation::Diagnosis;
 use crate::codec::dn::Dn;
 
 /// How long a suffix counts as used after a bind. A single bind must not take the primary out of use permanently.

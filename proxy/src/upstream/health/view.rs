@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::sickness::Sickness;
+use super::degradation::Degradation;
 use crate::codec::code;
 use crate::codec::dn::Dn;
 
@@ -39,9 +39,9 @@ pub enum BindAnswer {
     /// The server has checked the name and the password, whether it accepts them or not.
     Checked,
     /// No working server gives this answer, so it counts without a comparison.
-    Fails(Sickness),
+    Fails(Degradation),
     /// Some working servers give this answer for every unknown name, so it counts only if another server does not.
-    Errs(Sickness),
+    Errs(Degradation),
 }
 
 /// The answers of one server to one identity, by base in lower case.
@@ -49,7 +49,7 @@ pub type Bases = Vec<(String, BaseAnswer)>;
 
 /// What the server shows to the service account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum ReaderView {
+pub enum ServiceAccountView {
     /// There is no service account, or its password is rejected.
     #[default]
     Unknown,
@@ -69,7 +69,7 @@ pub struct View {
     /// True if `directory.baseDNs` names the bases, so that all of them are known to be in use.
     pub has_configured_bases: bool,
     pub anonymous: Bases,
-    pub reader: ReaderView,
+    pub service_account: ServiceAccountView,
     /// What a bind of the proxy's own has shown, if there was one.
     pub bind_answer: Option<BindAnswer>,
 }
@@ -80,10 +80,10 @@ pub fn is_server_fault(code: u32) -> bool {
 }
 
 impl BindAnswer {
-    pub const DROPPED: Self = Self::Errs(Sickness::Disconnects);
+    pub const DROPPED: Self = Self::Errs(Degradation::Disconnects);
 
     pub fn none_within(limit: Duration) -> Self {
-        Self::Fails(Sickness::BindsUnanswered(limit))
+        Self::Fails(Degradation::BindsUnanswered(limit))
     }
 
     pub fn of(result: u32) -> Self {
@@ -91,8 +91,8 @@ impl BindAnswer {
             code::SUCCESS | code::INVALID_CREDENTIALS | code::NO_SUCH_OBJECT | code::CONSTRAINT_VIOLATION => {
                 Self::Checked
             }
-            _ if is_server_fault(result) => Self::Fails(Sickness::BindsFail(result)),
-            _ => Self::Errs(Sickness::BindsFail(result)),
+            _ if is_server_fault(result) => Self::Fails(Degradation::BindsFail(result)),
+            _ => Self::Errs(Degradation::BindsFail(result)),
         }
     }
 }
@@ -125,17 +125,18 @@ impl View {
 
     pub fn has_same_entries(
         &self,
-        Self { is_unsynchronized, anonymous, reader, bind_answer: _, has_configured_bases: _ }: &Self,
+        Self { is_unsynchronized, anonymous, service_account, bind_answer: _, has_configured_bases: _ }: &Self,
     ) -> bool {
-        (&self.is_unsynchronized, &self.anonymous, &self.reader) == (is_unsynchronized, anonymous, reader)
+        (&self.is_unsynchronized, &self.anonymous, &self.service_account)
+            == (is_unsynchronized, anonymous, service_account)
     }
 
     /// Returns true if the server shows entries that it did not show `before`.
     pub fn has_more_than(&self, before: &Self) -> bool {
-        match (&self.reader, &before.reader) {
+        match (&self.service_account, &before.service_account) {
             (_, _) if before.is_unsynchronized => !self.is_unsynchronized,
-            (ReaderView::LoggedIn(_), ReaderView::Missing) => true,
-            (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => has_more(now, before),
+            (ServiceAccountView::LoggedIn(_), ServiceAccountView::Missing) => true,
+            (ServiceAccountView::LoggedIn(now), ServiceAccountView::LoggedIn(before)) => has_more(now, before),
             (_, _) => has_more(&self.anonymous, &before.anonymous),
         }
     }
@@ -144,12 +145,14 @@ impl View {
     /// request does not show that the entries have changed.
     pub(super) fn completed_by(&self, earlier: &Self) -> Self {
         let anonymous = completed(&self.anonymous, &earlier.anonymous);
-        let reader = match (&self.reader, &earlier.reader) {
-            (ReaderView::LoggedIn(now), ReaderView::LoggedIn(before)) => ReaderView::LoggedIn(completed(now, before)),
-            (ReaderView::Unanswered, before) => before.clone(),
+        let service_account = match (&self.service_account, &earlier.service_account) {
+            (ServiceAccountView::LoggedIn(now), ServiceAccountView::LoggedIn(before)) => {
+                ServiceAccountView::LoggedIn(completed(now, before))
+            }
+            (ServiceAccountView::Unanswered, before) => before.clone(),
             (now, _) => now.clone(),
         };
-        Self { anonymous, reader, ..*self }
+        Self { anonymous, service_account, ..*self }
     }
 
     /// Returns true if the server may still be receiving its initial replication. A base entry without a `contextCSN`
@@ -157,7 +160,7 @@ impl View {
     pub fn may_be_incomplete(&self) -> bool {
         let mut answers = self.bases();
         self.is_unsynchronized
-            || self.reader == ReaderView::Missing
+            || self.service_account == ServiceAccountView::Missing
             || answers.any(|(_, it)| {
                 matches!(
                     it,
@@ -168,14 +171,14 @@ impl View {
 
     /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
     pub fn shows_replication(&self) -> bool {
-        let mut answers = self.as_reader().into_iter().flatten().chain(&self.anonymous);
+        let mut answers = self.as_service_account().into_iter().flatten().chain(&self.anonymous);
         answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }
 
     /// Returns true if the server reports a base entry as missing or rejects the service account, as an empty server
     /// would.
     pub fn denies_something(&self) -> bool {
-        self.reader == ReaderView::Missing || self.missing_bases().next().is_some()
+        self.service_account == ServiceAccountView::Missing || self.missing_bases().next().is_some()
     }
 
     pub fn hides_everything(&self) -> bool {
@@ -190,7 +193,8 @@ impl View {
     /// Returns true if the server itself reports that it is not synchronized, or shows neither a base entry nor the
     /// service account.
     pub(super) fn is_certainly_empty(&self) -> bool {
-        self.is_unsynchronized || (self.reader == ReaderView::Missing && self.shown_bases().next().is_none())
+        self.is_unsynchronized
+            || (self.service_account == ServiceAccountView::Missing && self.shown_bases().next().is_none())
     }
 
     pub(super) fn shows_base_to_anonymous(&self) -> bool {
@@ -211,13 +215,13 @@ impl View {
     }
 
     fn bases(&self) -> impl Iterator<Item = &(String, BaseAnswer)> {
-        self.as_reader().unwrap_or(&self.anonymous).iter()
+        self.as_service_account().unwrap_or(&self.anonymous).iter()
     }
 
-    pub(super) fn as_reader(&self) -> Option<&Bases> {
-        match &self.reader {
-            ReaderView::LoggedIn(bases) => Some(bases),
-            ReaderView::Unknown | ReaderView::Unanswered | ReaderView::Missing => None,
+    pub(super) fn as_service_account(&self) -> Option<&Bases> {
+        match &self.service_account {
+            ServiceAccountView::LoggedIn(bases) => Some(bases),
+            ServiceAccountView::Unknown | ServiceAccountView::Unanswered | ServiceAccountView::Missing => None,
         }
     }
 }

@@ -151,7 +151,7 @@ fn may_begin<'s>(
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
     // A degraded server is not tried while a better one may still answer. If the primary pauses, an empty replica would
     // win the race and reject a correct password with 49. That is worse than waiting.
-    let waits_for_overdue_one = tier >= Tier::Sick && overdue.any(|(_, other)| *other < tier);
+    let waits_for_overdue_one = tier >= Tier::Degraded && overdue.any(|(_, other)| *other < tier);
     !waits_for_full_one && !waits_for_overdue_one
 }
 

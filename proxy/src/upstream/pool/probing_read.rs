@@ -16,7 +16,7 @@ use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::connection::probe::PROBE_TIMEOUT;
 use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::upstream::server::Target;
-use crate::upstream::service_account::{ReadError, Reader};
+use crate::upstream::service_account::{ReadError, ServiceAccount};
 
 /// The result of a read, unless its connection turned out to be dead.
 pub type ProbedRead = Result<Result<AccountState, ReadError>, FailedProbe>;
@@ -33,7 +33,12 @@ impl Pool {
     /// Returns whether the connection needs a probe that would be sent together with an account read.
     pub(super) fn probes_with_read(&self, connection: &UpstreamConnection) -> bool {
         connection.address.distance.is_far()
-            && self.routing.borrow_targets().reader.as_ref().is_some_and(|reader| connection.can_read(reader.id()))
+            && self
+                .routing
+                .borrow_targets()
+                .service_account
+                .as_ref()
+                .is_some_and(|service_account| connection.can_read(service_account.id()))
             && connection.needs_idle_probe(self.now())
             && !connection.has_break_since_last_answer()
             && !connection.address.after_refusal.closes()
@@ -47,17 +52,17 @@ impl Pool {
     pub async fn read_account(
         &self,
         ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
-        reader: &Reader,
+        service_account: &ServiceAccount,
         name: &[u8],
         limit: Duration,
     ) -> ProbedRead {
         if !self.probes_with_read(connection) {
-            return Ok(reader.read(connection, name, limit).await);
+            return Ok(service_account.read(connection, name, limit).await);
         }
         let (began, connect_timeout) = (self.now(), self.routing.targets().policy.connect_timeout_seconds.duration());
         let idle_time = connection.idle_for(began);
         connection.probe_with_next_search = Some(PROBE_TIMEOUT.min(connect_timeout / 2));
-        let read = reader.read(connection, name, limit).await;
+        let read = service_account.read(connection, name, limit).await;
         connection.probe_with_next_search = None;
         match read {
             // The idle time has not changed, so nothing at all has arrived, not even the answer to the probe.

@@ -13,7 +13,7 @@ use super::{Need, Pool};
 use crate::upstream::connection::UpstreamConnection;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::server::{Target, idle_limit};
-use crate::upstream::service_account::Reader;
+use crate::upstream::service_account::ServiceAccount;
 
 /// A worker replaces each connection that a read uses, until it has this many idle ones at the server.
 pub(super) const MAX_SPARES_OF_WORKER: usize = 4;
@@ -28,8 +28,8 @@ impl Pool {
         if !idle.last()?.address.distance.has_slow_logins() {
             return None;
         }
-        let reader = self.routing.borrow_targets().reader.as_ref()?.id();
-        freshest(idle, self.now(), |_, connection| connection.can_read(reader) == can_read)
+        let service_account = self.routing.borrow_targets().service_account.as_ref()?.id();
+        freshest(idle, self.now(), |_, connection| connection.can_read(service_account) == can_read)
     }
 
     /// Returns the index of the idle connection to a slow server for a bind that needs no read.
@@ -45,49 +45,56 @@ impl Pool {
 
     /// Returns true if a read would be faster on a connection of the pool than on this one.
     pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
-        let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.has_slow_logins())
+        let Some(service_account) =
+            self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
         else {
             return false;
         };
-        !own.connection.can_read(reader.id()) && self.idle_readers(own.target(), &reader) > 0
+        !own.connection.can_read(service_account.id()) && self.idle_readers(own.target(), &service_account) > 0
     }
 
     /// Starts a replacement for the connection on which a session reads. Logins that are still under way are not
     /// counted, so under load the number of the service account's connections grows with the demand.
     pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
-        if let Some(reader) = self.routing.targets().reader.clone().filter(|_| own.address().distance.has_slow_logins())
-            && self.idle_readers(own.target(), &reader) < MAX_SPARES_OF_WORKER
-            && self.may_add_reader(own.target(), &reader)
+        if let Some(service_account) =
+            self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
+            && self.idle_readers(own.target(), &service_account) < MAX_SPARES_OF_WORKER
+            && self.may_add_reader(own.target(), &service_account)
         {
             let (pool, target) = (self.clone(), own.target().clone());
-            tokio::task::spawn_local(async move { pool.log_reader_in(&target, &reader).await });
+            tokio::task::spawn_local(async move { pool.log_service_account_in(&target, &service_account).await });
         }
     }
 
     /// Tops up the service account's connections to the servers that get new clients, and keeps them open. Called every
     /// second.
-    pub fn refill_reader_connections(self: &Rc<Self>, workers: usize) {
+    pub fn refill_service_account_connections(self: &Rc<Self>, workers: usize) {
         let wanted = spares_of_worker(self.worker, workers);
         let targets = self.routing.targets();
-        let Some(reader) = targets.reader.clone() else { return };
-        if targets.iter().any(|target| self.lacks_readers(target, &reader, wanted)) && !self.is_refilling.replace(true)
+        let Some(service_account) = targets.service_account.clone() else { return };
+        if targets.iter().any(|target| self.lacks_readers(target, &service_account, wanted))
+            && !self.is_refilling.replace(true)
         {
-            tokio::task::spawn_local(self.clone().refill(reader, wanted));
+            tokio::task::spawn_local(self.clone().refill(service_account, wanted));
         }
     }
 
     /// All workers take turns. No client waits for a refill, so refills must not look like a burst of clients, in which
     /// the service account logs in concurrently and a changed password would fail several times.
-    async fn refill(self: Rc<Self>, reader: Arc<Reader>, wanted: usize) {
+    async fn refill(self: Rc<Self>, service_account: Arc<ServiceAccount>, wanted: usize) {
         for target in self.routing.targets().iter() {
-            self.keep_readers_open(target, &reader, wanted).await;
+            self.keep_readers_open(target, &service_account, wanted).await;
             for _ in 0..wanted {
                 // A worker that waited for a turn it does not need could miss its next keepalive.
-                if self.idle_readers(target, &reader) >= wanted || !self.lacks_readers(target, &reader, wanted) {
+                if self.idle_readers(target, &service_account) >= wanted
+                    || !self.lacks_readers(target, &service_account, wanted)
+                {
                     break;
                 }
-                let _turn = reader.refill_turn.acquire().await;
-                if !self.lacks_readers(target, &reader, wanted) || self.log_reader_in(target, &reader).await.is_none() {
+                let _turn = service_account.refill_turn.acquire().await;
+                if !self.lacks_readers(target, &service_account, wanted)
+                    || self.log_service_account_in(target, &service_account).await.is_none()
+                {
                     break;
                 }
             }
@@ -96,14 +103,16 @@ impl Pool {
     }
 
     /// Probes the spare connections that are about to be closed as idle. Those beyond `wanted` are left to expire.
-    async fn keep_readers_open(&self, target: &Arc<Target>, reader: &Arc<Reader>, wanted: usize) {
+    async fn keep_readers_open(&self, target: &Arc<Target>, service_account: &Arc<ServiceAccount>, wanted: usize) {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         for _ in 0..wanted {
-            if !self.lacks_readers(target, reader, wanted) {
+            if !self.lacks_readers(target, service_account, wanted) {
                 return;
             }
             let expiring = self.take_chosen(target, self.now(), |idle| {
-                idle.iter().position(|connection| connection.can_read(reader.id()) && self.needs_keepalive(connection))
+                idle.iter().position(|connection| {
+                    connection.can_read(service_account.id()) && self.needs_keepalive(connection)
+                })
             });
             let Some(mut connection) = expiring else { return };
             if connection.probe(limit).await.is_ok() {
@@ -118,40 +127,46 @@ impl Pool {
         idle_limit::needs_keepalive(connection.idle_for(now), connection.target.state.keep_idle(configured, now))
     }
 
-    fn lacks_readers(&self, target: &Arc<Target>, reader: &Arc<Reader>, wanted: usize) -> bool {
+    fn lacks_readers(&self, target: &Arc<Target>, service_account: &Arc<ServiceAccount>, wanted: usize) -> bool {
         let targets = self.routing.targets();
         target.state.addresses.listed().iter().all(|address| address.distance.has_slow_logins())
             // A reload may have replaced the reader or the server while the refill waited for its turn.
-            && targets.reader.as_ref().is_some_and(|current| Arc::ptr_eq(current, reader))
+            && targets.service_account.as_ref().is_some_and(|current| Arc::ptr_eq(current, service_account))
             && targets.is_current(target)
             && targets.takes_new_clients(target)
-            && self.lasting_readers(target, reader) < wanted
-            && self.may_add_reader(target, reader)
+            && self.lasting_readers(target, service_account) < wanted
+            && self.may_add_reader(target, service_account)
     }
 
-    fn idle_readers(&self, target: &Target, reader: &Reader) -> usize {
+    fn idle_readers(&self, target: &Target, service_account: &ServiceAccount) -> usize {
         let idle = self.idle.borrow();
-        idle.get(&target.name).into_iter().flatten().filter(|connection| connection.can_read(reader.id())).count()
+        idle.get(&target.name)
+            .into_iter()
+            .flatten()
+            .filter(|connection| connection.can_read(service_account.id()))
+            .count()
     }
 
     /// Returns the number of the service account's idle connections that need no keepalive yet.
-    fn lasting_readers(&self, target: &Target, reader: &Reader) -> usize {
+    fn lasting_readers(&self, target: &Target, service_account: &ServiceAccount) -> usize {
         let idle = self.idle.borrow();
         let connections = idle.get(&target.name).into_iter().flatten();
-        connections.filter(|connection| connection.can_read(reader.id()) && !self.needs_keepalive(connection)).count()
+        connections
+            .filter(|connection| connection.can_read(service_account.id()) && !self.needs_keepalive(connection))
+            .count()
     }
 
-    fn may_add_reader(&self, target: &Target, reader: &Reader) -> bool {
-        target.state.is_healthy() && reader.can_read_at(&target.name) && self.queued() == 0
+    fn may_add_reader(&self, target: &Target, service_account: &ServiceAccount) -> bool {
+        target.state.is_healthy() && service_account.can_read_at(&target.name) && self.queued() == 0
     }
 
-    async fn log_reader_in(&self, target: &Arc<Target>, reader: &Reader) -> Option<()> {
+    async fn log_service_account_in(&self, target: &Arc<Target>, service_account: &ServiceAccount) -> Option<()> {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         // Leave the freshest ordinary connection alone. Without it, the next ordinary login would have to wait for a
         // probe, or use up one of the service account's connections.
         let idle = self.take_chosen(target, self.now(), |idle| {
             let stays = self.freshest_slow(idle, false)?;
-            freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(reader.id()))
+            freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(service_account.id()))
         });
         let mut connection = match idle {
             Some(mut idle) => self.passes_probe(&mut idle, limit, &mut None).await.then_some(idle)?,
@@ -163,7 +178,7 @@ impl Pool {
                 self.open(target, permit, Need::Read(None).connect_options(), self.timeouts(limit)).await.ok()?
             }
         };
-        reader.log_in_ahead(&mut connection, limit).await;
+        service_account.log_in_ahead(&mut connection, limit).await;
         self.take_back(connection);
         Some(())
     }

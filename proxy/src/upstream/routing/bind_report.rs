@@ -12,9 +12,9 @@ use crate::upstream::check::diagnosis::silence;
 use crate::upstream::connection::ExchangeError;
 use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::health::address::Observation;
+use crate::upstream::health::degradation::{Degradation, Diagnosis};
 use crate::upstream::health::failed_logins::lacks_logon_server;
 use crate::upstream::health::outage::Failure;
-use crate::upstream::health::sickness::{Diagnosis, Sickness};
 use crate::upstream::health::view::BindAnswer;
 use crate::upstream::server::Target;
 use crate::upstream::server::addresses::Address;
@@ -57,9 +57,9 @@ impl Routing {
 
     /// Notes that a server has rejected a known-good password. That is known only after the negative cache has learned
     /// from the answer.
-    pub fn report_good_password_refused(&self, target: &Target, address: &Address, bind: &Bind, is_distrusted: bool) {
+    pub fn report_good_password_refused(&self, target: &Target, address: &Address, bind: &Bind, is_suspect: bool) {
         let (login, now) = (hash_of(bind), self.now());
-        target.observe(address, Observation::RefusedGoodPassword { login, is_distrusted, now });
+        target.observe(address, Observation::RefusedGoodPassword { login, is_suspect, now });
     }
 
     #[cold]
@@ -91,7 +91,7 @@ impl Routing {
         let was_watched = target.state.watches_logins();
         target.observe(address, Observation::NoLogonServer { login: hash_of(bind), now: self.now() });
         if !was_watched && target.state.watches_logins() {
-            tracing::warn!(upstream = %target.upstream, "logins fail: {}", Diagnosis::from(Sickness::NoLogonServer));
+            tracing::warn!(upstream = %target.upstream, "logins fail: {}", Diagnosis::from(Degradation::NoLogonServer));
         }
     }
 

@@ -121,7 +121,7 @@ impl Routing {
         let (targets, now) = (self.targets(), self.now());
         let (failure, policy) = (Failure::Timeout, &targets.policy.health_check);
         // The attempt has not tried the degraded addresses, so it says nothing about them.
-        for address in target.state.addresses.listed().iter().filter(|it| it.health().sickness().is_none()) {
+        for address in target.state.addresses.listed().iter().filter(|it| it.health().degradation().is_none()) {
             target.observe(address, Observation::Failed { failure, policy, now });
         }
     }

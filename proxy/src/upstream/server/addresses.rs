@@ -13,8 +13,8 @@ use super::after_refusal::AfterRefusal;
 use super::distance::{Distance, SafeIdleTime};
 use crate::codec::bind::{Bind, Method};
 use crate::upstream::health::address::AddressHealth;
+use crate::upstream::health::degradation::Degradation;
 use crate::upstream::health::outage::MAX_SERVER_PAUSE;
-use crate::upstream::health::sickness::Sickness;
 use crate::upstream::health::view::BindAnswer;
 
 /// The resolution of `last_heard`. All workers update it, so writing it for every answer would make them contend for
@@ -118,12 +118,12 @@ impl Address {
     }
 
     pub fn lacks_entries(&self) -> bool {
-        !self.is_healthy() && self.health().sickness().is_some_and(Sickness::lacks_entries)
+        !self.is_healthy() && self.health().degradation().is_some_and(Degradation::lacks_entries)
     }
 
     /// Returns true if the server answers reads of its rootDSE, but not of its base entry.
     pub fn is_stalled(&self) -> bool {
-        !self.is_healthy() && matches!(self.health().sickness(), Some(Sickness::BaseUnanswered(_)))
+        !self.is_healthy() && matches!(self.health().degradation(), Some(Degradation::BaseUnanswered(_)))
     }
 
     /// See [`AddressHealth::outranks_empty`].

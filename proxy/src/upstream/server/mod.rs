@@ -74,7 +74,7 @@ impl Target {
         let held = self.exhausted();
         let health = self.state.health();
         match (health.state(), held) {
-            (State::Sick(diagnosis), _) => Some(diagnosis.to_string()),
+            (State::Degraded(diagnosis), _) => Some(diagnosis.to_string()),
             (State::Healthy, Some(held)) => Some(held.to_string()),
             (State::Healthy | State::Down(_), _) => health.last_fault().map(|fault| fault.detail.clone()),
         }
@@ -85,7 +85,7 @@ impl Target {
         let state = self.state.health().state();
         match (state, self.exhausted()) {
             (State::Down(fault), _) => (fault.reason, Some(fault.public_text)),
-            (State::Sick(diagnosis), _) => (diagnosis.sickness.reason(), Some(diagnosis.to_string())),
+            (State::Degraded(diagnosis), _) => (diagnosis.degradation.reason(), Some(diagnosis.to_string())),
             (State::Healthy, Some(held)) => (UpstreamReason::HeldByClients, Some(held.to_string())),
             (State::Healthy, None) => (UpstreamReason::Healthy, None),
         }

@@ -34,11 +34,11 @@ impl Target {
     pub fn sweep(
         &self,
         address: &Address,
-        is_distrusted: bool,
+        is_suspect: bool,
         is_any_healthy: bool,
         now: ProcessTick,
     ) -> Option<ProvisionalFailures> {
-        self.update(address, |health| health.sweep(is_distrusted, is_any_healthy, now))
+        self.update(address, |health| health.sweep(is_suspect, is_any_healthy, now))
     }
 
     /// Takes over an address of a `former` server, with its health. Returns false if this server has no such address.

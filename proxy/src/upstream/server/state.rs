@@ -34,7 +34,7 @@ pub struct TargetState {
     health: Mutex<ServerHealth>,
     /// Copies of the health, so that a login needs no lock.
     is_up: AtomicBool,
-    is_sick: AtomicBool,
+    is_degraded: AtomicBool,
     watches_logins: AtomicBool,
     watches_suffixes: AtomicBool,
     /// False while DNS omits the server. A health check that began earlier cannot tell that from its list of servers.
@@ -61,7 +61,7 @@ impl TargetState {
             addresses: Addresses::default(),
             health: Mutex::default(),
             is_up: AtomicBool::new(true),
-            is_sick: AtomicBool::new(false),
+            is_degraded: AtomicBool::new(false),
             watches_logins: AtomicBool::new(false),
             watches_suffixes: AtomicBool::new(false),
             is_listed: AtomicBool::new(true),
@@ -74,7 +74,7 @@ impl TargetState {
 
     /// Returns whether the server is up and not degraded.
     pub fn is_healthy(&self) -> bool {
-        self.is_up() && !self.is_sick.load(Ordering::Relaxed)
+        self.is_up() && !self.is_degraded.load(Ordering::Relaxed)
     }
 
     pub fn health(&self) -> impl std::ops::Deref<Target = ServerHealth> {
@@ -85,7 +85,7 @@ impl TargetState {
         let mut health = self.health.lock();
         let result = change(&mut health);
         self.is_up.store(health.is_up(), Ordering::Relaxed);
-        self.is_sick.store(health.is_sick(), Ordering::Relaxed);
+        self.is_degraded.store(health.is_degraded(), Ordering::Relaxed);
         self.watches_logins.store(health.watches().logins, Ordering::Relaxed);
         self.watches_suffixes.store(health.watches().suffixes, Ordering::Relaxed);
         result
@@ -156,21 +156,21 @@ impl TargetState {
 
     /// Returns true if the server is skipped only because it reports entries as missing, which it may merely hide.
     pub fn may_hide_entries(&self) -> bool {
-        self.is_sick.load(Ordering::Relaxed)
+        self.is_degraded.load(Ordering::Relaxed)
             && self.is_up()
             && self.addresses.listed().iter().all(|address| address.health().may_hide_entries())
     }
 
     /// Returns true if the server responds, but lacks entries at all of its addresses.
     pub fn only_lacks_entries(&self) -> bool {
-        self.is_sick.load(Ordering::Relaxed)
+        self.is_degraded.load(Ordering::Relaxed)
             && self.is_up()
             && self.addresses.listed().iter().all(|it| it.lacks_entries())
     }
 
     /// Returns true if the server is degraded, and an address answers only for its rootDSE.
     pub fn is_stalled(&self) -> bool {
-        self.is_sick.load(Ordering::Relaxed) && self.addresses.listed().iter().any(|address| address.is_stalled())
+        self.is_degraded.load(Ordering::Relaxed) && self.addresses.listed().iter().any(|address| address.is_stalled())
     }
 
     /// Returns true if an address responds, and lacks only its `contextCSN`.
@@ -181,10 +181,10 @@ impl TargetState {
     /// Returns true if the server was degraded when it last answered, whether it is up or not. An empty replica that
     /// stops answering for a moment must not move up from the degraded servers to those that are down, which are tried
     /// first.
-    pub fn was_last_seen_sick(&self) -> bool {
+    pub fn was_last_seen_degraded(&self) -> bool {
         let listed = self.addresses.listed();
-        self.is_sick.load(Ordering::Relaxed)
-            || (!listed.is_empty() && listed.iter().all(|address| address.health().sickness().is_some()))
+        self.is_degraded.load(Ordering::Relaxed)
+            || (!listed.is_empty() && listed.iter().all(|address| address.health().degradation().is_some()))
     }
 
     /// Returns true if a connection could only reach an address that lacks entries.

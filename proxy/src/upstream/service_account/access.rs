@@ -10,8 +10,8 @@ use crate::config::SoftLockout;
 const GLOBAL_CATALOG: &str = "this port is the global catalog, which lacks badPwdCount and the other attributes of the \
     account state, so no access rule helps; use port 389 or 636";
 
-/// Returns the level of access that a survey of the directory has found. `reader` is used in the suggested access rule.
-pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
+/// Returns the level of access that a survey of the directory has found. `service_account` is used in the suggested access rule.
+pub fn of(directory: &Directory, service_account: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
     let gap = worst_gap(directory, soft_lockout);
@@ -25,10 +25,10 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
         {
             no_rights(GLOBAL_CATALOG.to_owned())
         }
-        (Err(cause), _) => no_rights(format!("{cause}; {}", advice(cause, kind, reader))),
+        (Err(cause), _) => no_rights(format!("{cause}; {}", advice(cause, kind, service_account))),
         // Without the soft lockout, no decision depends on the policy.
         (Ok(()), Some(gap @ UnprotectedReason::HiddenPolicy)) if soft_lockout.is_some() => {
-            let advice = grant::policy_advice(kind, reader, !directory.policies.covers_default_policy());
+            let advice = grant::policy_advice(kind, service_account, !directory.policies.covers_default_policy());
             no_rights(format!("{gap}, so softLockout cannot follow it; {advice}"))
         }
         (
@@ -49,8 +49,8 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
             remarks.extend(has_other_domains(directory, soft_lockout).then(other_domains));
             remarks.extend(directory.masking_subtrees.iter().map(|subtree| masked(subtree)));
-            remarks.extend(remarks_on_policies(directory, reader, soft_lockout));
-            remarks.extend(without_accounts(directory, reader));
+            remarks.extend(remarks_on_policies(directory, service_account, soft_lockout));
+            remarks.extend(without_accounts(directory, service_account));
             Access {
                 reason: if tracks { AccessReason::Readable } else { AccessReason::NotTracked },
                 message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
@@ -61,7 +61,7 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
             "{gap}; if it has pass-through authentication, no access rule helps, and guesses can lock it at the other \
              directory; otherwise put the service account's access rule on the suffix"
         )),
-        (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, reader))),
+        (Ok(()), Some(gap)) => no_rights(format!("{gap}; {}", grant::advice(kind, service_account))),
     }
 }
 
@@ -69,8 +69,8 @@ pub fn of(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLoc
 ///
 /// A directory answers `noSuchObject` both for `ou=peple` and for an entry that the service account may not see, so the
 /// proxy cannot tell a typo from a missing right.
-pub(super) fn advice(cause: Unreadable, kind: Kind, reader: &Grantee) -> String {
-    let grant = grant::advice(kind, reader);
+pub(super) fn advice(cause: Unreadable, kind: Kind, service_account: &Grantee) -> String {
+    let grant = grant::advice(kind, service_account);
     match cause {
         Unreadable::NoEntry => format!(
             "if directory.baseDNs is set, check that the accounts are below these DNs; otherwise access rules hide them: \
@@ -111,7 +111,7 @@ fn other_domains() -> String {
     )
 }
 
-fn without_accounts(directory: &Directory, reader: &Grantee) -> Option<String> {
+fn without_accounts(directory: &Directory, service_account: &Grantee) -> Option<String> {
     let bases = directory.bases_without_accounts.join("; ");
     let if_empty =
         if directory.has_configured_bases { "stop listing it" } else { "list only the others in directory.baseDNs" };
@@ -119,7 +119,7 @@ fn without_accounts(directory: &Directory, reader: &Grantee) -> Option<String> {
         format!(
             "no account is visible below the base DN {bases}, so any accounts there are not protected; if there are \
              none, {if_empty}; otherwise {}",
-            grant::advice(directory.kind, reader)
+            grant::advice(directory.kind, service_account)
         )
     })
 }
@@ -132,12 +132,16 @@ fn masked(subtree: &str) -> String {
     )
 }
 
-fn remarks_on_policies(directory: &Directory, reader: &Grantee, soft_lockout: Option<&SoftLockout>) -> Vec<String> {
+fn remarks_on_policies(
+    directory: &Directory,
+    service_account: &Grantee,
+    soft_lockout: Option<&SoftLockout>,
+) -> Vec<String> {
     let mut remarks = Vec::new();
     if let Some(gap @ UnprotectedReason::HiddenPolicy) = worst_gap(directory, soft_lockout)
         && directory.policies.covers_default_policy()
     {
-        remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, reader, false)));
+        remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, service_account, false)));
     }
     if let Some(policy) = directory.policy().filter(|_| directory.gaps.contains(&UnprotectedReason::EarlyLockout)) {
         let gap = UnprotectedReason::EarlyLockout;
@@ -149,7 +153,7 @@ fn remarks_on_policies(directory: &Directory, reader: &Grantee, soft_lockout: Op
         remarks.push(format!(
             "the directory hides which policy applies to an account, so softLockout assumes a threshold of \
              {threshold} for all, and misses a stricter policy that it cannot see; {}",
-            grant::advice(directory.kind, reader)
+            grant::advice(directory.kind, service_account)
         ));
     } else if directory.policies.is_ambiguous() {
         remarks.push(format!(

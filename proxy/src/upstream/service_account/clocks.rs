@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bindproxy_core::account::{ClockLead, ClockSample, Directory, DirectoryTime};
 
-use super::Reader;
+use super::ServiceAccount;
 
-impl Reader {
+impl ServiceAccount {
     pub(super) fn time_of(&self, server: &str, directory: &Directory) -> DirectoryTime {
         self.clock_lead(server, directory).unwrap_or_default().time(self.clock.since_1970())
     }

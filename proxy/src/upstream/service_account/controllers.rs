@@ -9,7 +9,7 @@ use bindproxy_core::account::{Directory, controller};
 use bindproxy_core::time::ProcessTick;
 
 use super::inquiry::Inquiry;
-use super::{ReadError, Reader};
+use super::{ReadError, ServiceAccount};
 use crate::codec::search::Search;
 use crate::upstream::connection::UpstreamConnection;
 
@@ -39,7 +39,7 @@ impl Role {
     }
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Returns the name that a domain controller gives itself.
     pub(super) async fn controller(
         &self,
@@ -70,7 +70,8 @@ impl Reader {
         let is_read_only = match known {
             Some(known) => known,
             None => {
-                let mut inquiry = Inquiry { reader: self, connection, deadline, directory: Arc::clone(&surveyed) };
+                let mut inquiry =
+                    Inquiry { service_account: self, connection, deadline, directory: Arc::clone(&surveyed) };
                 let settings = Box::pin(inquiry.entries(controller::role_search(name))).await?;
                 let is_read_only = settings.iter().any(controller::is_read_only);
                 self.roles.lock().note(name, is_read_only, self.clock.now());

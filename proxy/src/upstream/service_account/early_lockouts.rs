@@ -6,9 +6,9 @@ use bindproxy_core::account::lockout_witnesses::BeforeRejection;
 use bindproxy_core::account::{AccountState, read};
 
 use super::inquiry::Inquiry;
-use super::{ReadError, Reader};
+use super::{ReadError, ServiceAccount};
 
-impl Reader {
+impl ServiceAccount {
     /// Notes an early lockout, if `state` shows one. `before` is set if the read has followed a rejected bind.
     pub fn note_lockout(&self, server: &Arc<str>, state: &AccountState, before: Option<BeforeRejection>) {
         if state.early_lockout.is_some()
@@ -22,20 +22,24 @@ impl Reader {
 
 impl Inquiry<'_> {
     pub(super) async fn apply_early_lockouts(&mut self) -> Result<(), ReadError> {
-        let (reader, server) = (self.reader, self.connection.target.name.clone());
-        let policy_dns = reader.early_lockouts.lock().policy_dns();
+        let (service_account, server) = (self.service_account, self.connection.target.name.clone());
+        let policy_dns = service_account.early_lockouts.lock().policy_dns();
         self.fetch_policies(&policy_dns).await?;
-        let dns = reader.early_lockouts.lock().to_read_again(&server, reader.clock.now());
+        let dns = service_account.early_lockouts.lock().to_read_again(&server, service_account.clock.now());
         for dn in dns {
-            let now = reader.time_of(&server, &self.directory);
+            let now = service_account.time_of(&server, &self.directory);
             let last_failure = match self.find(dn.as_bytes()).await {
                 Ok(account) => read::state(&account.entry, &self.directory, now).ok().and_then(|it| it.last_failure),
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(_) => None,
             };
-            reader.early_lockouts.lock().note_second_read(&server, &dn, last_failure);
+            service_account.early_lockouts.lock().note_second_read(&server, &dn, last_failure);
         }
-        reader.early_lockouts.lock().apply(&server, Arc::make_mut(&mut self.directory), reader.clock.now());
+        service_account.early_lockouts.lock().apply(
+            &server,
+            Arc::make_mut(&mut self.directory),
+            service_account.clock.now(),
+        );
         Ok(())
     }
 }

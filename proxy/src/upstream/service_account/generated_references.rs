@@ -28,7 +28,7 @@ impl Inquiry<'_> {
         }
         let filter = Filter::all([search.filter.clone(), !Filter::present(attribute)]);
         let unstored = Search { filter, attributes: names(&[attribute]), ..search.clone() };
-        let found = self.reader.search_for(self.connection, unstored, 1, self.deadline).await?.entries;
+        let found = self.service_account.search_for(self.connection, unstored, 1, self.deadline).await?.entries;
         match found.iter().find_map(|entry| entry.text(attribute)) {
             Some(dn) => self.note_generated(dn).await,
             None => Ok(()),

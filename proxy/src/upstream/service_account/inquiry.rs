@@ -7,7 +7,7 @@ use bindproxy_core::account::visible_entry::{self, VisibleEntry};
 use bindproxy_core::account::{AccountState, Directory, DirectoryTime, Unreadable, read, suffixes};
 use bindproxy_core::time::ProcessTick;
 
-use super::{Answer, ReadError, Reader, access};
+use super::{Answer, ReadError, ServiceAccount, access};
 use crate::codec::code;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;
@@ -17,7 +17,7 @@ const INVALID_DN: u32 = 34;
 
 /// Runs searches on one logged-in connection, under one deadline.
 pub(super) struct Inquiry<'a> {
-    pub(super) reader: &'a Reader,
+    pub(super) service_account: &'a ServiceAccount,
     pub(super) connection: &'a mut UpstreamConnection,
     pub(super) deadline: ProcessTick,
     /// What is known about the directory. It is copied on write when the searches reveal something new.
@@ -62,7 +62,7 @@ impl Inquiry<'_> {
                     }
                     found.extend(entries);
                 }
-                let entry = name.owner_among_matches(&found).ok_or(ReadError::NotFound)?.clone();
+                let entry = name.user_among_matches(&found).ok_or(ReadError::NotFound)?.clone();
                 Ok(Account::fully_visible(entry, &self.directory))
             }
         }
@@ -190,13 +190,17 @@ impl Inquiry<'_> {
     }
 
     async fn search(&mut self, search: Search) -> Result<Answer, ReadError> {
-        self.reader.search(self.connection, search, self.deadline).await
+        self.service_account.search(self.connection, search, self.deadline).await
     }
 
     fn no_rights(&self, cause: Unreadable) -> ReadError {
         ReadError::NoRights {
             cause,
-            advice: access::advice(cause, self.directory.kind, &self.reader.grantee.named(self.reader.name())),
+            advice: access::advice(
+                cause,
+                self.directory.kind,
+                &self.service_account.grantee.named(self.service_account.name()),
+            ),
         }
     }
 }

@@ -34,10 +34,10 @@ impl Inquiry<'_> {
     pub(super) async fn inspect(&mut self, root: &Entry, depth: Depth) -> Result<(), ReadError> {
         for (question, search) in policy_discovery::questions(&self.directory, root) {
             let entries = self.entries(search).await?;
-            let answered_at = DirectoryTime::of_unix(self.reader.clock.since_1970());
+            let answered_at = DirectoryTime::of_unix(self.service_account.clock.since_1970());
             policy_discovery::learn(Arc::make_mut(&mut self.directory), question, &entries, answered_at);
         }
-        if self.reader.shows_counter_elsewhere(&self.connection.target.name, &self.directory) {
+        if self.service_account.shows_counter_elsewhere(&self.connection.target.name, &self.directory) {
             Arc::make_mut(&mut self.directory).domain.is_counter_shown_elsewhere = true;
         }
         self.read_policies(root).await?;
@@ -67,13 +67,13 @@ impl Inquiry<'_> {
 
     /// Returns true if an optional search cannot make the survey time out.
     pub(super) fn has_time_to_spare(&self) -> bool {
-        self.reader.left(self.deadline) >= TIME_FOR_A_SCAN
+        self.service_account.left(self.deadline) >= TIME_FOR_A_SCAN
     }
 
     async fn judge_bases(&mut self, without_accounts: Vec<String>) -> Result<(), ReadError> {
         for base in without_accounts {
             if self.directory.readable.is_ok()
-                && suffixes::should_have_accounts(&base, &self.directory, self.reader.name())
+                && suffixes::should_have_accounts(&base, &self.directory, self.service_account.name())
                 && !suffixes::is_empty(&self.optional_entries(suffixes::emptiness_search(&base)).await?)
             {
                 Arc::make_mut(&mut self.directory).bases_without_accounts.push(base);
@@ -83,7 +83,7 @@ impl Inquiry<'_> {
     }
 
     async fn read_own_expiry(&mut self) -> Result<(), ReadError> {
-        let name = self.reader.name();
+        let name = self.service_account.name();
         let kind = self.directory.kind;
         let dn = match name {
             _ if name.is_empty() || !self.has_time_to_spare() => return Ok(()),
@@ -99,7 +99,7 @@ impl Inquiry<'_> {
             Some(search) => self.optional_entries(search).await?.pop(),
             None => None,
         };
-        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+        let now = self.service_account.time_of(&self.connection.target.name, &self.directory);
         let expiry = own_expiry::of(&entry, policy.as_ref(), &self.directory, now);
         Arc::make_mut(&mut self.directory).own_expiry = expiry;
         Ok(())
@@ -121,7 +121,7 @@ impl Inquiry<'_> {
         if !self.has_time_to_spare() {
             return Ok(Vec::new());
         }
-        Ok(self.reader.search(self.connection, search, self.deadline).await?.entries)
+        Ok(self.service_account.search(self.connection, search, self.deadline).await?.entries)
     }
 
     async fn read_policies(&mut self, root: &Entry) -> Result<(), ReadError> {
@@ -168,7 +168,8 @@ impl Inquiry<'_> {
             if !self.has_time_to_spare() {
                 break;
             }
-            let entries = self.reader.search_for(self.connection, search, seconds, self.deadline).await?.entries;
+            let entries =
+                self.service_account.search_for(self.connection, search, seconds, self.deadline).await?.entries;
             if entries.iter().any(|entry| read::missing_essential(entry, self.directory.kind).is_some()) {
                 Arc::make_mut(&mut self.directory).gaps.insert(UnprotectedReason::Unreadable);
             }
@@ -185,12 +186,12 @@ impl Inquiry<'_> {
 
     /// Returns false if the sample suggests that the accounts below its base are hidden.
     async fn read_sample(&mut self, search: Search) -> Result<bool, ReadError> {
-        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+        let now = self.service_account.time_of(&self.connection.target.name, &self.directory);
         let mut sample = self.entries(search.clone()).await?;
         // The oldest accounts of a large site may all be disabled.
         let is_full = sample.len() >= search.size_limit as usize;
         // Many directories let an account read everything of its own entry.
-        let own = FoldedName::new(self.reader.name().as_bytes());
+        let own = FoldedName::new(self.service_account.name().as_bytes());
         sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
         sample.iter().for_each(|entry| self.note_shown(entry));
         self.probe_references(&search, &sample).await?;
@@ -227,9 +228,9 @@ impl Inquiry<'_> {
     }
 
     async fn recheck_accounts(&mut self) -> Result<(), ReadError> {
-        let (server, to_recheck) = (self.connection.target.name.clone(), &self.reader.to_recheck);
+        let (server, to_recheck) = (self.connection.target.name.clone(), &self.service_account.to_recheck);
         for (finding, dn) in to_recheck.of(&server) {
-            let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+            let now = self.service_account.time_of(&self.connection.target.name, &self.directory);
             let holds = match self.find(dn.as_bytes()).await {
                 Ok(account) if !suffixes::is_in_bases(&account.entry.dn, &self.directory) => false,
                 // Reading the account adds its policy to the known policies.

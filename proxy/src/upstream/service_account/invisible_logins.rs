@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bindproxy_core::account::invisible::{InvisibleLogins, Login};
 
 use super::inquiry::Inquiry;
-use super::{ReadError, Reader};
+use super::{ReadError, ServiceAccount};
 use crate::codec::dn::Dn;
 use crate::codec::search::Search;
 
-impl Reader {
+impl ServiceAccount {
     pub fn note_invisible_login(&self, server: &Arc<str>, login: Login<'_>) {
         // If no account can be read, the survey reports that already.
         let Some(directory) = self.directory(server).filter(|it| it.readable.is_ok()) else { return };
@@ -36,24 +36,27 @@ impl Reader {
 impl Inquiry<'_> {
     /// Clients have chosen the names, so no error fails the survey. The connection may be unusable afterward.
     pub(super) async fn search_invisible_names(&mut self) {
-        let reader = self.reader;
+        let service_account = self.service_account;
         let server = self.connection.target.name.clone();
-        let names =
-            reader.invisible.lock().get_mut(&server).map(|it| it.begin_survey(&self.directory, reader.clock.now()));
+        let names = service_account
+            .invisible
+            .lock()
+            .get_mut(&server)
+            .map(|it| it.begin_survey(&self.directory, service_account.clock.now()));
         for name in names.unwrap_or_default() {
             let is_found = match self.is_visible(&name).await {
                 Ok(is_found) => is_found,
                 Err(ReadError::Exchange(_)) => break,
                 Err(_) => continue,
             };
-            if let Some(logins) = reader.invisible.lock().get_mut(&server) {
-                logins.note_search(&name, is_found, reader.clock.now());
+            if let Some(logins) = service_account.invisible.lock().get_mut(&server) {
+                logins.note_search(&name, is_found, service_account.clock.now());
             }
         }
     }
 
     async fn is_visible(&mut self, name: &[u8]) -> Result<bool, ReadError> {
-        let now = self.reader.time_of(&self.connection.target.name, &self.directory);
+        let now = self.service_account.time_of(&self.connection.target.name, &self.directory);
         let read = match self.find(name).await {
             Ok(account) => self.reading(&account, now).await.map(drop),
             // An entry of an unusual class counts as an account only after its first failure, but it is not hidden.

@@ -17,14 +17,14 @@ use super::local_lease::LocalLease;
 use super::refusal::Refusal;
 use super::server_set::ServerSet;
 use super::surveys::Survey;
-use super::{MESSAGE_ID, ReadError, Reader, is_patient};
+use super::{MESSAGE_ID, ReadError, ServiceAccount, is_patient};
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
 use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::bound_as::ReaderId;
+use crate::upstream::connection::bound_as::ServiceAccountId;
 use crate::upstream::server::TargetAddress;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
@@ -33,8 +33,8 @@ const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The service account with one password. It survives a reload that changes neither the name nor the password.
-pub(super) struct ReaderAccount {
-    id: ReaderId,
+pub(super) struct ServiceAccountLogin {
+    id: ServiceAccountId,
     pub(super) account: DirectoryLogin,
     pub(super) attempts: Mutex<Attempts>,
     /// The account has its own clock, because it outlives the reader that created it.
@@ -43,11 +43,11 @@ pub(super) struct ReaderAccount {
     leases: [LocalLease; 2],
 }
 
-impl ReaderAccount {
+impl ServiceAccountLogin {
     pub(super) fn new(account: DirectoryLogin, moved_to: Option<ServerSet>) -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         Self {
-            id: ReaderId(NEXT.fetch_add(1, Ordering::Relaxed)),
+            id: ServiceAccountId(NEXT.fetch_add(1, Ordering::Relaxed)),
             account,
             attempts: Mutex::new(Attempts::new(moved_to)),
             clock: Clock::start(),
@@ -93,9 +93,9 @@ fn server_key(connection: &UpstreamConnection) -> Arc<str> {
     }
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Returns `None` if accounts are read anonymously.
-    pub(in crate::upstream) fn id(&self) -> Option<ReaderId> {
+    pub(in crate::upstream) fn id(&self) -> Option<ServiceAccountId> {
         self.login.as_ref().map(|login| login.id)
     }
 
@@ -144,7 +144,7 @@ impl Reader {
 
     /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
     /// need not wait, or a silent server would delay the checks of the others after each reload.
-    fn may_log_in_for_check(&self, login: &ReaderAccount) -> bool {
+    fn may_log_in_for_check(&self, login: &ServiceAccountLogin) -> bool {
         let has_surveyed = !self.surveys.lock().is_empty();
         self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
     }
@@ -168,7 +168,7 @@ impl Reader {
             let anonymous = connection.is_anonymous() || connection.become_anonymous(self.left(deadline)).await?;
             return if anonymous { Ok(()) } else { Err(ReadError::AnonymousRefused) };
         };
-        if connection.is_reader(login.id) {
+        if connection.is_service_account(login.id) {
             return Ok(());
         }
         let (server, group) = (server_key(connection), self.group_of(&connection.target.name));
@@ -202,7 +202,7 @@ impl Reader {
     /// if the login goes without the lease.
     async fn acquire_lease<'l>(
         &self,
-        login: &'l ReaderAccount,
+        login: &'l ServiceAccountLogin,
         server: &Arc<str>,
         group: Group,
         deadline: ProcessTick,
@@ -251,7 +251,7 @@ impl Reader {
 
     fn refused(
         &self,
-        login: &ReaderAccount,
+        login: &ServiceAccountLogin,
         server: &Arc<str>,
         refusal: Refusal,
         counted_in: Option<Group>,
@@ -265,7 +265,7 @@ impl Reader {
     }
 
     /// Records a rejection of the same password that another reader instance has received.
-    pub(super) fn note_rejection(&self, login: &ReaderAccount, server: &Arc<str>, refusal: Refusal) {
+    pub(super) fn note_rejection(&self, login: &ServiceAccountLogin, server: &Arc<str>, refusal: Refusal) {
         let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
         self.refused(login, server, refusal, Some(group));
     }
@@ -278,7 +278,7 @@ impl Reader {
     /// Waits until this member of the cluster may try the password.
     async fn ask_members(
         &self,
-        login: &ReaderAccount,
+        login: &ServiceAccountLogin,
         server: &Arc<str>,
         group: Group,
         deadline: ProcessTick,
@@ -301,7 +301,7 @@ impl Reader {
     async fn send_login(
         &self,
         connection: &mut UpstreamConnection,
-        login: &ReaderAccount,
+        login: &ServiceAccountLogin,
         group: Group,
         report: Option<Report>,
         deadline: ProcessTick,

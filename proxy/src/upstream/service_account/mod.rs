@@ -47,7 +47,7 @@ use self::coordinator::Coordinator;
 pub use self::error::ReadError;
 use self::inquiry::Inquiry;
 pub use self::login::CheckLogin;
-use self::login::ReaderAccount;
+use self::login::ServiceAccountLogin;
 pub use self::refusal::{is_about_account, obstacle_in};
 pub use self::search_limit::SearchLimit;
 pub use self::server_change::{ServerChange, Trial};
@@ -73,9 +73,9 @@ const MIN_TIME_LIMIT_SECONDS: u32 = 2;
 const TOO_MANY_LOGINS_SHOW_FOR: Duration = Duration::from_secs(60);
 
 /// Reads accounts as configured in `directory`. All workers share it.
-pub struct Reader {
+pub struct ServiceAccount {
     /// The service account, or `None` if accounts are read anonymously.
-    login: Option<Arc<ReaderAccount>>,
+    login: Option<Arc<ServiceAccountLogin>>,
     servers: ServerSet,
     /// By name of the upstream.
     locations: HashMap<String, String>,
@@ -130,17 +130,18 @@ pub(super) struct Answer {
     pub(super) entries: Vec<Entry>,
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Creates the reader of a configuration, if it has one. It knows of no earlier login; see [`ServerChange`] for reloads.
     pub fn build(loaded: &Loaded, metrics: &Metrics) -> Option<Arc<Self>> {
-        let login = loaded.material.directory_login.clone().map(|account| Arc::new(ReaderAccount::new(account, None)));
+        let login =
+            loaded.material.directory_login.clone().map(|account| Arc::new(ServiceAccountLogin::new(account, None)));
         Self::with_login(loaded, metrics, login, None).map(Arc::new)
     }
 
     fn with_login(
         loaded: &Loaded,
         metrics: &Metrics,
-        login: Option<Arc<ReaderAccount>>,
+        login: Option<Arc<ServiceAccountLogin>>,
         previous: Option<&Self>,
     ) -> Option<Self> {
         let directory = loaded.config.directory.as_ref()?;
@@ -229,7 +230,8 @@ impl Reader {
         let server = connection.target.name.clone();
         // Read the time before the answer arrives, so that a change made just now never looks old.
         let (is_clock_known, now) = (self.clock_lead(&server, &directory).is_some(), self.time_of(&server, &directory));
-        let mut inquiry = Inquiry { reader: self, connection, deadline: budget.deadline, directory: directory.clone() };
+        let mut inquiry =
+            Inquiry { service_account: self, connection, deadline: budget.deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
         let reading = inquiry.reading(&account, now).await;
         // The attributes and policies that were learned serve until the next survey.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::{Directory, DirectoryTime};
 
-use super::{ReadError, Reader, SearchLimit};
+use super::{ReadError, SearchLimit, ServiceAccount};
 use crate::codec::code;
 use crate::codec::search::{Entry, Search};
 use crate::upstream::connection::UpstreamConnection;
@@ -31,11 +31,11 @@ pub struct Found {
     pub cut_by: Option<SearchLimit>,
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Runs the searches that `searches` returns for the directory. `limit` is the time for the login.
     ///
     /// # Errors
-    /// As for [`Reader::read`]. Searches that were cut short are an error only if they have found nothing, which would
+    /// As for [`ServiceAccount::read`]. Searches that were cut short are an error only if they have found nothing, which would
     /// look as if nobody had the name.
     pub async fn ask(
         &self,

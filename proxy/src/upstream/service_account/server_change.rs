@@ -10,8 +10,8 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 
-use super::Reader;
-use super::login::ReaderAccount;
+use super::ServiceAccount;
+use super::login::ServiceAccountLogin;
 use super::refusal::Refusal;
 use super::server_set::{ServerSet, location};
 use crate::config::Loaded;
@@ -24,7 +24,7 @@ pub struct ServerChange<'a> {
     servers: ServerSet,
     /// The locations and the addresses of the new configuration's servers.
     places: HashSet<String>,
-    previous: Option<&'a Reader>,
+    previous: Option<&'a ServiceAccount>,
 }
 
 impl<'a> ServerChange<'a> {
@@ -32,7 +32,7 @@ impl<'a> ServerChange<'a> {
     pub fn new<'t>(
         loaded: &'a Loaded,
         targets: impl Iterator<Item = &'t Arc<Target>>,
-        previous: Option<&'a Reader>,
+        previous: Option<&'a ServiceAccount>,
     ) -> Self {
         let upstreams = &loaded.config.upstreams;
         let places = places_of(targets).into_iter().chain(upstreams.iter().map(location)).collect();
@@ -40,7 +40,7 @@ impl<'a> ServerChange<'a> {
     }
 
     /// Returns the reader for the time after the change.
-    pub fn reader(&self, metrics: &Metrics) -> Option<Arc<Reader>> {
+    pub fn service_account(&self, metrics: &Metrics) -> Option<Arc<ServiceAccount>> {
         let has_moved = self.previous.is_some_and(|previous| previous.servers != self.servers);
         let is_move_open = has_moved || self.previous.is_some_and(|it| it.is_move_open.load(Ordering::Relaxed));
         let mut kept = self.active_account();
@@ -56,26 +56,26 @@ impl<'a> ServerChange<'a> {
         if let (None, Some(replaced), Some(new)) = (kept, self.active_account(), &login) {
             new.attempts.lock().follow_move(&replaced.attempts.lock(), &self.places);
         }
-        let reader = Reader::with_login(self.loaded, metrics, login, self.previous)?;
-        Some(Arc::new(Reader { is_move_open: is_move_open.into(), ..reader }))
+        let service_account = ServiceAccount::with_login(self.loaded, metrics, login, self.previous)?;
+        Some(Arc::new(ServiceAccount { is_move_open: is_move_open.into(), ..service_account }))
     }
 
     /// Returns the account in use, unless the change has another name or password.
-    fn active_account(&self) -> Option<&'a Arc<ReaderAccount>> {
+    fn active_account(&self) -> Option<&'a Arc<ServiceAccountLogin>> {
         self.previous?.login.as_ref().filter(|account| self.has_credentials_of(account))
     }
 
-    fn has_credentials_of(&self, other: &ReaderAccount) -> bool {
+    fn has_credentials_of(&self, other: &ServiceAccountLogin) -> bool {
         self.loaded.material.directory_login.as_ref() == Some(&other.account)
     }
 
-    fn new_account(&self, moved_to: Option<ServerSet>) -> Option<Arc<ReaderAccount>> {
+    fn new_account(&self, moved_to: Option<ServerSet>) -> Option<Arc<ServiceAccountLogin>> {
         let account = self.loaded.material.directory_login.clone()?;
-        Some(Arc::new(ReaderAccount::new(account, moved_to)))
+        Some(Arc::new(ServiceAccountLogin::new(account, moved_to)))
     }
 
     /// Returns the rejections of `account` that still hold after the change.
-    fn rejections(&self, account: &ReaderAccount) -> Vec<(Arc<str>, Refusal)> {
+    fn rejections(&self, account: &ServiceAccountLogin) -> Vec<(Arc<str>, Refusal)> {
         if self.has_credentials_of(account) {
             account.attempts.lock().lasting_rejections_at(&self.places)
         } else {
@@ -96,7 +96,7 @@ fn places_of<'t>(targets: impl IntoIterator<Item = &'t Arc<Target>>) -> HashSet<
     places
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Notes the servers after a reload or a change in DNS.
     pub fn follow_servers<'t>(&self, all: impl Iterator<Item = &'t Arc<Target>>, preferred: Option<&'t Arc<Target>>) {
         if let Some(login) = &self.login {
@@ -108,11 +108,11 @@ impl Reader {
 /// The service account's logins at the servers of a pending configuration change. They are kept apart from those at the
 /// active servers, where a rejection would end account state tracking, and they outlast each repetition of the check.
 #[derive(Default)]
-pub struct Trial(Mutex<Option<(ServerSet, Arc<ReaderAccount>)>>);
+pub struct Trial(Mutex<Option<(ServerSet, Arc<ServiceAccountLogin>)>>);
 
 impl Trial {
     /// Returns the reader that tests the servers of `change`, or `None` if no password may be sent.
-    pub fn reader(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<Reader> {
+    pub fn service_account(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<ServiceAccount> {
         // If the servers stay the same, a new password may belong to another change that is still rejected.
         let is_same = change.previous.is_some_and(|previous| previous.servers == change.servers);
         if is_same || change.active_account().is_some_and(|account| !change.rejections(account).is_empty()) {
@@ -125,7 +125,10 @@ impl Trial {
             Some(_) | None => change.new_account(Some(change.servers.on_trial()))?,
         };
         *last = Some((change.servers, account.clone()));
-        Some(Reader { is_trial: true, ..Reader::with_login(change.loaded, metrics, Some(account), None)? })
+        Some(ServiceAccount {
+            is_trial: true,
+            ..ServiceAccount::with_login(change.loaded, metrics, Some(account), None)?
+        })
     }
 
     /// Returns why the service account cannot log in at the servers of `change`, if its password is rejected.
@@ -136,17 +139,17 @@ impl Trial {
     }
 
     /// Passes the trial's rejections to the reader of the applied change, so that it does not repeat those attempts.
-    pub fn pass_rejections_to(&self, reader: &Reader, change: &ServerChange<'_>) {
-        if let Some(((_, tried), login)) = self.0.lock().as_ref().zip(reader.login.as_ref()) {
+    pub fn pass_rejections_to(&self, service_account: &ServiceAccount, change: &ServerChange<'_>) {
+        if let Some(((_, tried), login)) = self.0.lock().as_ref().zip(service_account.login.as_ref()) {
             for (server, refusal) in change.rejections(tried) {
-                reader.note_rejection(login, &server, refusal);
+                service_account.note_rejection(login, &server, refusal);
             }
         }
     }
 
     /// Notes that `target` now shows its entries. If it has rejected the password before, it was probably still empty
     /// then, unless the `present` servers reject that password too.
-    pub fn note_entries_at(&self, target: &Target, present: Option<&Reader>) {
+    pub fn note_entries_at(&self, target: &Target, present: Option<&ServiceAccount>) {
         let addresses = target.state.addresses.all();
         let places = addresses.iter().filter_map(|address| Some(address.socket?.to_string())).collect();
         let rejected = present.and_then(|it| it.login.as_ref()).filter(|it| it.attempts.lock().is_rejected());

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::inquiry::Inquiry;
 use super::inspection::Depth;
-use super::{ReadError, Reader, TimeBudget, access};
+use super::{ReadError, ServiceAccount, TimeBudget, access};
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::upstream::connection::{ExchangeError, UpstreamConnection};
@@ -38,7 +38,7 @@ pub(in crate::upstream) type Turn = oneshot::Sender<()>;
 /// A failed survey is repeated after this time.
 const SURVEY_RETRY_DELAY: Duration = Duration::from_secs(10);
 
-impl Reader {
+impl ServiceAccount {
     /// Forgets the surveys of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
@@ -94,8 +94,8 @@ impl Reader {
     pub fn public_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => {
-                let reader = self.grantee.named(self.login.as_ref().map_or("", |_| READER));
-                access::of(directory, &reader, self.soft_lockout.as_ref())
+                let service_account = self.grantee.named(self.login.as_ref().map_or("", |_| READER));
+                access::of(directory, &service_account, self.soft_lockout.as_ref())
             }
             Survey::Failed { access, .. } => access.clone()?,
         })
@@ -249,7 +249,7 @@ impl Reader {
         let mut directory = policy_discovery::begin(root, &self.configured, answered_at).ok_or(unknown)?;
         directory.is_global_catalog =
             directory.kind.has_global_catalog() && matches!(connection.target.endpoint.port(), Some(3268 | 3269));
-        let mut inquiry = Inquiry { reader: self, connection, deadline, directory: Arc::new(directory) };
+        let mut inquiry = Inquiry { service_account: self, connection, deadline, directory: Arc::new(directory) };
         inquiry.inspect(root, depth).await?;
         Ok(Arc::unwrap_or_clone(inquiry.directory))
     }

@@ -12,7 +12,7 @@ use bindproxy_status::UnprotectedReason;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::Reader;
+use super::ServiceAccount;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
@@ -29,7 +29,7 @@ pub(super) struct AccountsToRecheck {
     pub(super) survey_request: Notify,
 }
 
-impl Reader {
+impl ServiceAccount {
     /// Notes what a read has found hidden in an account that has logged in.
     pub fn note_gap(&self, server: &Arc<str>, name: &[u8], gap: UnprotectedReason) {
         if self.directory(server).is_some_and(|directory| !directory.gaps.contains(&gap)) {

@@ -45,7 +45,7 @@ impl Cluster {
 
 const DAY: u64 = 86_400;
 
-fn owner(number: u32) -> String {
+fn user(number: u32) -> String {
     format!("uid={number:05},dc=example")
 }
 
@@ -59,16 +59,16 @@ fn ten_thousand_phones_are_all_found_and_counted() {
     let policy = LockoutPolicy { max_failures: 3, window: None, lockout: None };
     for (member, phones) in cluster.all().into_iter().zip([0..7_000, 2_000..10_000]) {
         member.shared.gate.set_lockout(Some(Lockout::After(policy)));
-        phones.clone().for_each(|phone| member.logs_in(&owner(phone)));
+        phones.clone().for_each(|phone| member.logs_in(&user(phone)));
         for times in [1, 2] {
-            phones.clone().for_each(|phone| member.gets(&owner(phone), "old", phone, times));
+            phones.clone().for_each(|phone| member.gets(&user(phone), "old", phone, times));
         }
     }
     let report = cluster.get("/api/v1/report?days=2");
     let prevented = report["total"]["lockoutsPrevented"].as_u64().expect("a count");
     assert!(prevented == 10_000 && report["atLeast"].is_null(), "{prevented}");
     for phone in (0..10_000).step_by(2_048) {
-        let explained = cluster.explain(&owner(phone));
+        let explained = cluster.explain(&user(phone));
         assert_eq!(explained["nextSteps"][1], format!("Find the device. It connects from 10.0.{}.0.", phone / 256));
     }
     let listed = report["devices"]["offenders"].as_array().expect("a list");
@@ -79,7 +79,7 @@ fn ten_thousand_phones_are_all_found_and_counted() {
 fn phones_that_were_fixed_weeks_ago_do_not_hide_current_offenders() {
     let cluster = Cluster::new(&TWO_OTHERS);
     let member = cluster.member("corp-1");
-    (0..1_000).for_each(|phone| member.gets(&owner(phone), "old", phone, 10));
+    (0..1_000).for_each(|phone| member.gets(&user(phone), "old", phone, 10));
     cluster.wait(37 * DAY);
     member.gets("uid=this-week", "old", 1, 9);
     cluster.wait(3 * DAY);
@@ -108,7 +108,7 @@ fn explain_finds_an_old_password_in_the_cache_after_its_device_was_evicted() {
     member.gets("uid=alice", "old", 1, 2);
     // The last digit of a name's short hash selects the table that holds the name.
     let table = |name: &str| member.short(name).pop();
-    let other = (0..).map(owner).find(|name| table(name) == table("uid=alice")).expect("a name");
+    let other = (0..).map(user).find(|name| table(name) == table("uid=alice")).expect("a name");
     (0..2_100).for_each(|host| member.gets(&other, "old", host, 3));
     let explained = cluster.explain("uid=alice");
     assert!(explained["devices"].is_null() && explained["finding"] == "oldPassword", "{explained}");

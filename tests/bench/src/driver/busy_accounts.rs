@@ -101,7 +101,7 @@ impl Bench {
     /// A browser sends 20 requests at once to a site with Basic authentication. Each round has new proxies, because those
     /// of the round before would have a connection ready for every login.
     fn bursts(&mut self, yard: &Yard, directory: SocketAddr) -> Result<()> {
-        let (behind, reading) = (Behind { address: directory, tls: false }, systems::reader_account(yard)?);
+        let (behind, reading) = (Behind { address: directory, tls: false }, systems::service_account(yard)?);
         let round = |_| {
             let without = [systems::bindproxy_with(yard, "without", false, behind, &reading)?];
             let with = [systems::bindproxy_with(yard, "with", false, behind, &format!("{reading}\n{SOFT_LOCKOUT}"))?];
@@ -184,7 +184,7 @@ fn exempt(slapd: &Running, user: usize) -> Result<()> {
 }
 
 fn cluster(yard: &Yard, network: &Forwarder, more: &str) -> Result<[Running; 3]> {
-    let sections = format!("{}\n{SOFT_LOCKOUT}\n{more}", systems::reader_account(yard)?);
+    let sections = format!("{}\n{SOFT_LOCKOUT}\n{more}", systems::service_account(yard)?);
     let behind = Behind { address: network.address(), tls: false };
     let members = systems::members(yard, ["first member", "second member", "third member"], false, behind, &sections)?;
     wait_until_ready(&members)?;

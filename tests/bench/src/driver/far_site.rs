@@ -61,7 +61,7 @@ impl Site {
         let slapd = systems::slapd_with_lockout(&yard, "ldaps")?;
         let network = Forwarder::start(slapd.address).with_round_trip(round_trip);
         let behind = Behind { address: network.address(), tls: true };
-        let reading = format!("{}\nsoftLockout: {{}}", systems::reader_account(&yard)?);
+        let reading = format!("{}\nsoftLockout: {{}}", systems::service_account(&yard)?);
         let program = match way {
             Way::Directly => None,
             Way::Haproxy => Some(systems::haproxy(&yard, true, behind)?),

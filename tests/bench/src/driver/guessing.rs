@@ -20,7 +20,7 @@ use super::running::Running;
 use super::systems::{self, Behind, account};
 use super::works::{Bench, cpu_of};
 
-const STOPPED: &str = "stopped";
+const BLOCKED: &str = "stopped";
 const CACHED: &str = "cached";
 /// Each connection of the comparison has one account of its own.
 const CONNECTIONS: usize = 32;
@@ -28,12 +28,12 @@ const CONNECTIONS: usize = 32;
 const GUESSES: usize = 60;
 /// The default of `directory.checkSeconds`.
 const CHECK_SECONDS: u64 = 2;
-const STOPPED_BINDS: usize = 10_000;
+const BLOCKED_BINDS: usize = 10_000;
 
 impl Bench {
     /// `baseline` is a program that has no guess limit.
     pub fn guessing(&mut self, baseline: Option<&Path>) -> Result<()> {
-        let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
+        let sections = format!("{}\nsoftLockout: {{}}", systems::service_account(&self.yard)?);
         // The warm-up includes the first login of each of the 100 accounts, so only later, ordinary logins are counted.
         let login = Operation {
             directory: |yard| systems::slapd_with_lockout(yard, "ldap"),
@@ -47,41 +47,41 @@ impl Bench {
 
         let slapd = systems::slapd_with_lockout(&self.yard, "ldap")?;
         let behind = Behind { address: slapd.address, tls: false };
-        self.cpu_of_stopped_binds(&slapd, behind, &sections)?;
-        let alone = systems::bindproxy_with(&self.yard, STOPPED, false, behind, &sections)?;
-        self.reads_for_stopped_binds("1 proxy", &[alone], CONNECTIONS)?;
+        self.cpu_of_blocked_binds(&slapd, behind, &sections)?;
+        let alone = systems::bindproxy_with(&self.yard, BLOCKED, false, behind, &sections)?;
+        self.reads_for_blocked_binds("1 proxy", &[alone], CONNECTIONS)?;
         let names = ["first member", "second member", "third member"];
         let members = systems::members(&self.yard, names, false, behind, &sections)?;
-        self.reads_for_stopped_binds("3 members", &members, CONNECTIONS + 1)
+        self.reads_for_blocked_binds("3 members", &members, CONNECTIONS + 1)
     }
 
     /// Two proxies with the same configuration get the same binds. One has cached the password as known-bad, and the
     /// other has blocked the source.
-    fn cpu_of_stopped_binds(&mut self, slapd: &Running, behind: Behind, sections: &str) -> Result<()> {
-        let [stopped, cached] =
-            [STOPPED, CACHED].map(|name| systems::bindproxy_with(&self.yard, name, false, behind, sections));
-        let proxies = [stopped?, cached?];
+    fn cpu_of_blocked_binds(&mut self, slapd: &Running, behind: Behind, sections: &str) -> Result<()> {
+        let [blocked, cached] =
+            [BLOCKED, CACHED].map(|name| systems::bindproxy_with(&self.yard, name, false, behind, sections));
+        let proxies = [blocked?, cached?];
         proxies.iter().try_for_each(|proxy| wait_until_ready(slice::from_ref(proxy)))?;
-        let [stopped, cached] = &proxies;
+        let [blocked, cached] = &proxies;
         let arguments = format!("--mode bad-bind --conns {CONNECTIONS}");
         // Measure the cached case first, while the accounts still have the failure budget for that password.
         self.load_once(cached, &format!("{arguments} --secs 0.5"))?;
-        (0..CONNECTIONS).try_for_each(|user| stop(stopped, user))?;
+        (0..CONNECTIONS).try_for_each(|user| stop(blocked, user))?;
 
-        let others = || anyhow::Ok([other_binds(stopped, "source_stopped")?, other_binds(cached, "cache_rejected")?]);
+        let others = || anyhow::Ok([other_binds(blocked, "source_stopped")?, other_binds(cached, "cache_rejected")?]);
         let before = others()?;
         let subjects = proxies.each_ref().map(|front| Subject { front, behind: Some(slapd) });
         let seen = self.run("stopped source", &arguments.split(' ').collect::<Vec<_>>(), &subjects)?;
         let after = others()?;
         ensure!(after == before, "binds that were decided in another way rose from {before:?} to {after:?}");
         let cpu = ("CPU us", Unit::CpuTime);
-        self.ratio("stopped source", cpu, Target::AtMost(1.2), &seen, [STOPPED, CACHED], cpu_of(FRONT));
+        self.ratio("stopped source", cpu, Target::AtMost(1.2), &seen, [BLOCKED, CACHED], cpu_of(FRONT));
         Ok(())
     }
 
     /// A blocked source sends unknown passwords for one account to all members. slapd's log has the reads of that
     /// account.
-    fn reads_for_stopped_binds(&mut self, who: &str, members: &[Running], user: usize) -> Result<()> {
+    fn reads_for_blocked_binds(&mut self, who: &str, members: &[Running], user: usize) -> Result<()> {
         wait_until_ready(members)?;
         members.iter().try_for_each(|member| stop(member, user))?;
         let (name, _) = account(user);
@@ -93,7 +93,7 @@ impl Bench {
 
         // About 1,000 binds a second. At full speed, all would be over before a read is due.
         let connections = 12 / members.len();
-        let share = STOPPED_BINDS.div_ceil(members.len());
+        let share = BLOCKED_BINDS.div_ceil(members.len());
         let load =
             format!("--mode bad-bind --rotate --dn {name} --conns {connections} --pace-us 10000 --operations {share}");
         thread::scope(|scope| {
@@ -118,10 +118,10 @@ impl Bench {
 /// Sends guesses for an account until the proxy blocks this address and rejects even the correct password.
 fn stop(proxy: &Running, user: usize) -> Result<()> {
     let (name, password) = account(user);
-    let mut guesser = Endpoint::tcp(proxy.address).try_connect()?;
+    let mut attacker = Endpoint::tcp(proxy.address).try_connect()?;
     let before = binds(proxy, "source_stopped")?;
     for guess in (0..GUESSES).map(|number| format!("guess-{number}")).chain([password]) {
-        ensure!(guesser.bind(&name, &guess) == 49, "{} does not refuse {guess} for {name}", proxy.name);
+        ensure!(attacker.bind(&name, &guess) == 49, "{} does not refuse {guess} for {name}", proxy.name);
     }
     ensure!(binds(proxy, "source_stopped")? > before, "{} has not stopped the guesses at {name}", proxy.name);
     Ok(())

@@ -13,7 +13,7 @@ use super::works::Bench;
 
 impl Bench {
     pub fn member_instructions(&mut self, baseline: Option<&Path>) -> Result<()> {
-        let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&self.yard)?);
+        let sections = format!("{}\nsoftLockout: {{}}", systems::service_account(&self.yard)?);
         let login = Operation {
             directory: |yard| systems::slapd_with_lockout(yard, "ldap"),
             members: 3,

@@ -34,7 +34,7 @@ impl Bench {
         let yard = Yard::new(&self.yard.file("state-file"))?;
         let slapd = systems::large_slapd(&yard, ACCOUNTS)?;
         let (key, file) = (yard.write("hash.key", "a hashing key of 32 octets: 012.")?, yard.file("state"));
-        let reading = systems::reader_account(&yard)?;
+        let reading = systems::service_account(&yard)?;
         let start = |cache: &str| -> Result<Running> {
             let sections = format!("{reading}\nsoftLockout: {{}}\ncache: {{keyFile: {key:?}{cache}}}");
             let behind = Behind { address: slapd.address, tls: false };

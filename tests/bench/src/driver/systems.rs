@@ -324,10 +324,10 @@ pub fn account(user: usize) -> (String, String) {
 }
 
 /// Returns the section with which a proxy reads accounts as the last of the [`USERS`].
-pub fn reader_account(yard: &Yard) -> Result<String> {
-    let (reader, password) = account(USERS - 1);
+pub fn service_account(yard: &Yard) -> Result<String> {
+    let (service_account, password) = account(USERS - 1);
     let file = yard.write("directory.password", &password)?;
-    Ok(format!("directory: {{bindDN: {reader:?}, passwordFile: {file:?}}}"))
+    Ok(format!("directory: {{bindDN: {service_account:?}, passwordFile: {file:?}}}"))
 }
 
 /// OpenLDAP with [`USERS`] users and no overlay; clients reach it by `scheme`, which is `ldap` or `ldaps`.

@@ -36,7 +36,7 @@ impl Bench {
     pub fn waits(&mut self) -> Result<()> {
         let yard = Yard::new(&self.yard.file("waits"))?;
         let slapd = systems::slapd_with_lockout(&yard, "ldap")?;
-        let sections = format!("{}\nsoftLockout: {{}}", systems::reader_account(&yard)?);
+        let sections = format!("{}\nsoftLockout: {{}}", systems::service_account(&yard)?);
         self.identical_logins(&yard, slapd.address)?;
         self.idle_workers(&yard, slapd.address, &sections)?;
         self.slow_hash(&yard, slapd.address, &sections)

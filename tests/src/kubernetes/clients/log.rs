@@ -73,12 +73,12 @@ impl Log {
     /// Fails unless there are attempts and each ended with this result code. Earlier tries may have failed in other
     /// ways, but never with a result code, because an answer is not retried.
     pub fn expect_only(&self, code: u32) -> &Self {
-        let strangers = self.filter(|attempt| attempt.outcome != Outcome::Code(code));
+        let unexpected = self.filter(|attempt| attempt.outcome != Outcome::Code(code));
         assert!(!self.is_empty(), "no attempt was made");
         assert!(
-            strangers.is_empty(),
+            unexpected.is_empty(),
             "not every attempt ended with result {code}: {self}\nfirst: {:?}",
-            strangers.attempts[0]
+            unexpected.attempts[0]
         );
         self
     }

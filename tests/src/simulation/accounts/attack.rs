@@ -83,7 +83,7 @@ async fn guess(world: Rc<World>, login: Login, refused: Refused) {
     let is_locked = || world.servers.borrow().iter().all(|server| server.is_locked(login.name.account, world.now()));
     let (at, was_locked) = (world.now(), is_locked());
     let ended = world.present(login).await;
-    // As in `tally_held_back`, a password does not count as checked while even the correct one would be rejected.
+    // As in `tally_throttled`, a password does not count as checked while even the correct one would be rejected.
     if !(matches!(ended.told, Told::Directory(_) | Told::Unread) || was_locked && is_locked()) {
         refused.borrow_mut().push((login, at, ended));
     }

@@ -6,7 +6,7 @@ use bindproxy::config::SoftLockout;
 use bindproxy::gate::{SlotGuard, SlotRequest};
 use bindproxy_core::account::{AccountId, Lock};
 use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
-use bindproxy_core::decision::ask_owner::OwnerAnswer;
+use bindproxy_core::decision::ask_coordinator::CoordinatorAnswer;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{
     Driver, Output, Protection, RefusalReason, Request, SlotResult, SprayCheck, Step, StepResult,
@@ -93,9 +93,9 @@ impl SprayCheck for Presented<'_> {
 /// Returns the answer if a member gives it by itself in this step.
 fn refusal_of<Ticket>(step: &Step<Ticket>, read: LastRead) -> Option<Told> {
     match step {
-        Step::Refuse { reason: RefusalReason::HeldBack { .. }, .. } => Some(Told::HeldBack),
+        Step::Refuse { reason: RefusalReason::Throttled { .. }, .. } => Some(Told::Throttled),
         Step::Refuse { reason: RefusalReason::Coalesced, .. } => Some(Told::Waited),
-        Step::Refuse { reason: RefusalReason::Stopped, .. } => Some(Told::Stopped),
+        Step::Refuse { reason: RefusalReason::Blocked, .. } => Some(Told::Blocked),
         Step::Refuse { reason: RefusalReason::Sprayed, .. } => Some(Told::Sprayed),
         Step::Refuse { .. } if matches!(read, LastRead::At(_)) => Some(Told::Remembered),
         Step::Refuse { .. } | Step::Fail(_) => Some(Told::Unread),
@@ -107,15 +107,15 @@ impl World {
     /// Presents a password and checks the answer.
     pub(super) async fn present(&self, login: Login) -> Ended {
         let began = self.now();
-        let is_owner = login.password == self.right_password(login.name.account);
-        let says = is_owner.then(|| self.stop_for(login));
+        let is_user = login.password == self.right_password(login.name.account);
+        let says = is_user.then(|| self.block_for(login));
         let number = self.note_begin(login);
         let mut arrival = None;
         let told = self.bind(login, &mut arrival).await;
         self.under_way.borrow_mut().remove(&number);
         self.note(login.name.account, || format!("{login} is told {told:?}"));
-        if let Some(stopped_until) = says {
-            self.must_meet_stop(login, stopped_until, told, began);
+        if let Some(blocked_until) = says {
+            self.must_meet_block(login, blocked_until, told, began);
         }
         self.must_be_fair(login, told, began);
         Ended { told, arrival }
@@ -160,10 +160,10 @@ impl World {
         let (mut flow, mut step) =
             match Flow::begin(&presented, &credential, self.as_seen(source), protection, &mut out) {
                 FirstLookup::Open(flow, step) => (flow, step),
-                FirstLookup::Stopped(_) => return self.refused(login, Told::Stopped),
+                FirstLookup::Blocked(_) => return self.refused(login, Told::Blocked),
                 FirstLookup::Remembered(_) => return self.refused(login, Told::Remembered),
             };
-        let (mut _owner, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
+        let (mut _coordinator, mut _lock, mut _slot, mut server) = (None, None, None, self.server_of(name));
         let (mut last_read, mut check, mut checked_at) = (LastRead::Skipped, None, None);
         let Member { cache, accounts, .. } = presented.member;
         if accounts.id(&credential.name).is_some() || cache.record_of(&credential).is_some() {
@@ -175,15 +175,15 @@ impl World {
                 self.note_attempt(login, server, checked, outcome.retention, &out.effects);
             }
             let refusal = refusal_of(&step, last_read).map(|told| self.refused(login, told));
-            if refusal == Some(Told::HeldBack) {
-                self.tally_held_back(login, server);
+            if refusal == Some(Told::Throttled) {
+                self.tally_throttled(login, server);
                 if self.is_exposed_by_fault(login, server) {
                     self.receive(login, server, None, last_read);
                 }
                 // Record it now: the member gives the same answer to the next bind at once, even before the gossip is
                 // out and this client has its answer.
-                self.held_back.borrow_mut().insert((member, name), (self.now(), server));
-                if self.report.borrow().held_back.is_multiple_of(ASKED_EVERY) {
+                self.throttled.borrow_mut().insert((member, name), (self.now(), server));
+                if self.report.borrow().throttled.is_multiple_of(ASKED_EVERY) {
                     self.must_not_be_called_open(login, server);
                 }
             }
@@ -193,10 +193,10 @@ impl World {
             }
             let happened = match step {
                 Step::AwaitIdentical(ticket) => StepResult::Released(ticket.await.ok()),
-                Step::AskOwner => {
-                    _owner = Some(self.turn(member, Turn::Password(name, password)).await);
+                Step::AskCoordinator => {
+                    _coordinator = Some(self.turn(member, Turn::Password(name, password)).await);
                     (server, last_read) = (self.server_of(name), LastRead::Skipped);
-                    StepResult::OwnerAnswered(OwnerAnswer::Go)
+                    StepResult::CoordinatorAnswered(CoordinatorAnswer::Go)
                 }
                 Step::Lock { lock, after } => {
                     (_lock, _slot) = (None, None);

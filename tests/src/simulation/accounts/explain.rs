@@ -104,26 +104,26 @@ impl World {
     }
 
     /// Returns the time until which `explain` at the login's member says that the source of this login is blocked.
-    pub(super) fn stop_for(&self, Login { member, name, source, .. }: Login) -> Option<Tick> {
+    pub(super) fn block_for(&self, Login { member, name, source, .. }: Login) -> Option<Tick> {
         self.plan.reserve.and(self.plan.extra_guesses)?;
         let state = self.servers.borrow()[0].read(name.account, self.now());
-        let stop = self.view(member, 0, name.account, &state, |view| view.stop())?;
-        stop.applies_to(self.as_seen(source)).then_some(stop.until)
+        let block = self.view(member, 0, name.account, &state, |view| view.block())?;
+        block.applies_to(self.as_seen(source)).then_some(block.until)
     }
 
-    /// Compares what [`Self::stop_for`] returned just before a bind with the bind's result.
-    pub(super) fn must_meet_stop(&self, login: Login, stopped_until: Option<Tick>, told: Told, began: Tick) {
-        let is_wrong = match stopped_until {
+    /// Compares what [`Self::block_for`] returned just before a bind with the bind's result.
+    pub(super) fn must_meet_block(&self, login: Login, blocked_until: Option<Tick>, told: Told, began: Tick) {
+        let is_wrong = match blocked_until {
             // A member may not know that the name belongs to the account: if it cannot read that, or if it refuses a sprayed
             // password without a read.
             Some(until) => {
-                !matches!(told, Told::Stopped | Told::Sprayed) && self.now() < until && !self.plan.reads_fail
+                !matches!(told, Told::Blocked | Told::Sprayed) && self.now() < until && !self.plan.reads_fail
             }
             // A waiting bind may be blocked because of the guesses that are ahead of it.
-            None => told == Told::Stopped && self.now() == began && !self.lacks_read(login),
+            None => told == Told::Blocked && self.now() == began && !self.lacks_read(login),
         };
         if is_wrong && !self.guessing.borrow()[login.name.account].tally.was_freed_since(began) {
-            let what = format!("explain says that {login} is stopped until {stopped_until:?}, but it is told {told:?}");
+            let what = format!("explain says that {login} is stopped until {blocked_until:?}, but it is told {told:?}");
             self.violated(login.name.account, what);
         }
     }
@@ -156,7 +156,7 @@ impl World {
     fn sentence(&self, member: usize, server: usize, account: usize, knows: Knows) -> String {
         let now = self.now();
         let state = match knows {
-            Knows::NoState => Account::Hidden { stop: None },
+            Knows::NoState => Account::Hidden { block: None },
             Knows::All | Knows::NoFailures => {
                 let state = self.servers.borrow()[server].read(account, now);
                 let protection = self.view(member, server, account, &state, Protection::of);

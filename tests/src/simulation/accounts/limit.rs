@@ -74,10 +74,10 @@ impl World {
             guessing.twin.refused(source, password, now);
             if self.servers.borrow().iter().any(|server| server.accounts[name.account].password != password) {
                 guessing.twin.failed(now..now);
-            } else if told == Told::HeldBack {
-                guessing.twin.held_back_right(&password, now);
+            } else if told == Told::Throttled {
+                guessing.twin.throttled_right(&password, now);
             }
-            if !matches!(told, Told::Remembered | Told::Waited | Told::Stopped) {
+            if !matches!(told, Told::Remembered | Told::Waited | Told::Blocked) {
                 guessing.tally.failed(now);
             }
         }
@@ -85,9 +85,9 @@ impl World {
 
     /// Records a password that is throttled instead of being sent to this server. A member that cannot read the account
     /// also throttles during a lockout, when even the correct password would be rejected.
-    pub(super) fn tally_held_back(&self, login: Login, server: usize) {
+    pub(super) fn tally_throttled(&self, login: Login, server: usize) {
         if login.password >= GUESSES && !self.servers.borrow()[server].is_locked(login.name.account, self.now()) {
-            self.must_be_within_limit(login, Proof::HeldBack, self.now());
+            self.must_be_within_limit(login, Proof::Throttled, self.now());
         }
     }
 
@@ -145,17 +145,17 @@ impl World {
 
     /// Checks promises 2 and 3, which say when a source may be blocked. A block does not depend on the password, so
     /// they are checked for every password.
-    pub(super) fn must_have_cause_to_stop(&self, login: Login, began: Tick) {
+    pub(super) fn must_have_cause_to_block(&self, login: Login, began: Tick) {
         let account = login.name.account;
         let mut report = self.report.borrow_mut();
-        report.stopped += 1;
-        report.right_stopped += u64::from(login.password == self.right_password(account));
+        report.blocked += 1;
+        report.right_blocked += u64::from(login.password == self.right_password(account));
         let twin = &self.guessing.borrow()[account].twin;
-        if twin.may_stop(&login.source, began) {
+        if twin.may_block(&login.source, began) {
             return;
         }
-        if self.lacks_read(login) && twin.may_stop_unread(&login.source, began) {
-            report.stopped_unread += 1;
+        if self.lacks_read(login) && twin.may_block_unread(&login.source, began) {
+            report.blocked_unread += 1;
         } else {
             self.violated(account, format!("{login} is stopped, but the guesses so far give no cause for that"));
         }

@@ -25,11 +25,11 @@ pub(super) enum Told {
     /// The password is cached as known-bad.
     Remembered,
     /// Soft lockout throttled the password.
-    HeldBack,
+    Throttled,
     /// The bind waited for an identical bind and shared its answer.
     Waited,
     /// The source is blocked after too many guesses.
-    Stopped,
+    Blocked,
     /// The password has failed for many other names.
     Sprayed,
     /// The account could not be read.
@@ -238,27 +238,27 @@ impl World {
 
     /// Checks that a correct password is rejected only while no member can know that it is correct.
     pub(super) fn must_be_fair(&self, login: Login, told: Told, began: Tick) {
-        if told == Told::Stopped {
+        if told == Told::Blocked {
             self.report.borrow_mut().presented += 1;
-            return self.must_have_cause_to_stop(login, began);
+            return self.must_have_cause_to_block(login, began);
         }
         let (account, servers) = (login.name.account, self.servers.borrow());
         let mut report = self.report.borrow_mut();
         report.presented += 1;
         let tries = *self.tries.borrow_mut().entry((account, login.password)).and_modify(|it| *it += 1).or_insert(1);
         report.cached += u64::from(told == Told::Remembered);
-        report.held_back += u64::from(told == Told::HeldBack);
+        report.throttled += u64::from(told == Told::Throttled);
         // After a member has throttled a password, it gives the same answer from its cache for up to `CHECK`. That
         // looks like a cached failure, but must be judged as throttling.
-        let held_back = self.held_back.borrow().get(&(login.member, login.name)).copied();
-        let is_repeated = held_back.is_some_and(|(at, _)| began < at.after(CHECK));
+        let throttled = self.throttled.borrow().get(&(login.member, login.name)).copied();
+        let is_repeated = throttled.is_some_and(|(at, _)| began < at.after(CHECK));
         let is_from_cache = told == Told::Remembered;
-        let told = if is_from_cache && is_repeated { Told::HeldBack } else { told };
+        let told = if is_from_cache && is_repeated { Told::Throttled } else { told };
         let is_right = |server: usize| {
             servers[server].accounts[account].password == login.password
                 && !servers[server].is_locked(account, self.now())
         };
-        if !matches!(told, Told::Remembered | Told::HeldBack) || !(0..servers.len()).all(is_right) {
+        if !matches!(told, Told::Remembered | Told::Throttled) || !(0..servers.len()).all(is_right) {
             return;
         }
         report.right_refused += 1;
@@ -289,10 +289,12 @@ impl World {
             // The same password was set twice, and the member read the account at a replica that lacks the second
             // change and has failures. Versions have no order, so the older one looks like yet another change, and the
             // password no longer counts as known-good. The manual lists this case.
-            (Told::HeldBack, _) if held_back.is_some_and(|(_, read_at)| lags_with_failures(read_at)) => false,
+            (Told::Throttled, _) if throttled.is_some_and(|(_, read_at)| lags_with_failures(read_at)) => false,
             // The password was changed, and one more failure would lock the account. It may have been set to the same
             // value again, but the only way to find out is an attempt that could lock.
-            (Told::HeldBack, _) if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) => {
+            (Told::Throttled, _)
+                if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) =>
+            {
                 false
             }
             // A password that was presented more often than the threshold is probably stored in a device. It is treated
@@ -314,11 +316,11 @@ impl World {
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
             // Another password was throttled, and this one is only remembered from before the change. The manual
             // refuses it "for `checkSeconds`", even if it has logged in under the other name by then.
-            (Told::HeldBack, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
+            (Told::Throttled, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
             // Throttling is wrong if the password has logged in, under either name, since the last change or unlock,
             // and gossip has had the time to reach all members. At the server that checked it, the change must have
             // come before the login. `known` does not cover a change that is still being replicated.
-            (Told::HeldBack, _) => let_in.is_some_and(|(_, at, server)| {
+            (Told::Throttled, _) => let_in.is_some_and(|(_, at, server)| {
                 at > known.after(MARGIN)
                     && has_last_change(server)
                     && began > at.after(MARGIN)

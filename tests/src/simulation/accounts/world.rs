@@ -110,7 +110,7 @@ pub(super) struct World {
     /// How often each password of an account was presented.
     pub(super) tries: RefCell<HashMap<(usize, u32), u32>>,
     /// When each member last throttled a password for a name, and at which server it had read the account.
-    pub(super) held_back: RefCell<HashMap<(usize, Name), (Tick, usize)>>,
+    pub(super) throttled: RefCell<HashMap<(usize, Name), (Tick, usize)>>,
     /// When a password last succeeded under a name.
     pub(super) succeeded: RefCell<HashMap<(Name, u32), Tick>>,
     /// The first failure of each password of an account that the members have remembered since its last success.
@@ -165,7 +165,7 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
         histories: RefCell::default(),
         tried: RefCell::default(),
         tries: RefCell::default(),
-        held_back: RefCell::default(),
+        throttled: RefCell::default(),
         succeeded: RefCell::default(),
         failed_since_login: RefCell::default(),
         failures: RefCell::default(),

@@ -69,23 +69,23 @@ impl Name {
 struct Trust {
     /// The latest answer for each name: its time, and whether it rejected the last known-good password.
     heard: BTreeMap<usize, (Tick, bool)>,
-    distrusted: bool,
+    suspect: bool,
     /// When the directory first became suspect, or when the last extra attempt was granted.
     last_try: Option<Tick>,
 }
 
 impl Trust {
     fn hear(&mut self, name: usize, refused: bool, now: Tick) -> bool {
-        if !self.distrusted {
+        if !self.suspect {
             self.heard.retain(|_, (at, _)| now.since(*at) < Duration::from_secs(60));
         }
         self.heard.insert(name, (now, refused));
         let many = self.heard.values().filter(|(_, refused)| *refused).count();
-        let distrusted = many >= 3 && many * 2 >= self.heard.len();
-        let turned = refused != self.distrusted && distrusted != self.distrusted;
+        let suspect = many >= 3 && many * 2 >= self.heard.len();
+        let turned = refused != self.suspect && suspect != self.suspect;
         if turned {
-            self.distrusted = distrusted;
-            if !distrusted {
+            self.suspect = suspect;
+            if !suspect {
                 self.heard.clear();
             }
         }
@@ -314,8 +314,8 @@ impl ExactModel {
         let name = &self.names[pair.0];
         let was_good = name.last_good == Some(password(pair));
         let had_a_good_one = name.last_good.is_some() || name.good_ended.is_some_and(|at| now < at.after(ttl));
-        let distrusted = self.trust.as_ref().is_some_and(|trust| trust.distrusted);
-        let gets_second_try = (distrusted || servers == Servers::Several && had_a_good_one) && remembered.is_none();
+        let suspect = self.trust.as_ref().is_some_and(|trust| trust.suspect);
+        let gets_second_try = (suspect || servers == Servers::Several && had_a_good_one) && remembered.is_none();
         let failures = match remembered {
             _ if was_good || gets_second_try => 0,
             Some(recorded) => recorded.failures + u32::from(!short),
@@ -323,7 +323,7 @@ impl ExactModel {
         };
         let life = if short || failures == 0 { first_ttl } else { self.ttls.of(failures) };
         self.records.insert(pair, RecordedFailure { refuse_until: now.after(life), failures, started });
-        if distrusted {
+        if suspect {
             self.disturbed.insert(pair, ());
         }
         let others_purged = was_good && self.last_good_failed(pair, started, now);

@@ -72,7 +72,7 @@ pub enum Fault {
     /// Sessions that waited for a member which has died all go to the directory, without a new lease.
     SurvivorsGoAlone,
     /// The store occasionally rejects a password because of another password's cached failure.
-    StrangersAreRefused,
+    OtherPasswordsAreRefused,
     /// The store is given `ttl` as its `max_ttl`.
     TtlsDoNotGrow,
     /// The store is not told that there are several servers, of which one may not know a new password yet.

@@ -196,13 +196,13 @@ impl Model {
         };
         for other in self.of(pair).take_while(|_| must_be_alone).filter(stands_in_the_way) {
             let since = if other.run == attempt.run { Some(0) } else { together(other.run) };
-            let one_owner = since.is_some_and(|since| other.asked.min(attempt.asked) > since);
+            let one_coordinator = since.is_some_and(|since| other.asked.min(attempt.asked) > since);
             if self.may_be_forgiven(other) || self.is_orphaned(other, &attempt) {
                 continue;
             }
             let unleased = || self.needs_no_lease(&attempt) || self.needs_no_lease(other);
             match (other.ended, &other.recorded) {
-                (None, _) if one_owner && !unleased() => {
+                (None, _) if one_coordinator && !unleased() => {
                     return Err(format!("I1: {pair:?} goes to the directory beside {other:?}"));
                 }
                 (Some(ended), Some(recorded)) => {
@@ -210,7 +210,7 @@ impl Model {
                     let is_live = now + self.grace(life) < ended + life && !self.is_superseded(other, now);
                     let knows = || {
                         recorded.known.contains_key(&attempt.run)
-                            || (one_owner && self.tolerance.nothing_is_dropped && !unleased())
+                            || (one_coordinator && self.tolerance.nothing_is_dropped && !unleased())
                     };
                     if is_live && knows() {
                         return Err(format!(

@@ -58,7 +58,7 @@ impl World {
                 NodeEffect::Merged(_)
                 | NodeEffect::Refreshed
                 | NodeEffect::Searches(_)
-                | NodeEffect::OwnersChanged
+                | NodeEffect::CoordinatorsChanged
                 | NodeEffect::MembersChanged
                 | NodeEffect::Answer { .. } => {}
                 NodeEffect::Gathered { number, from, body: _ } => self.acknowledged(slot, number, &from),

@@ -288,7 +288,7 @@ impl Plan {
     }
 
     /// Whether a coordinator's answer is certain to arrive before the deadline.
-    pub(super) fn owners_answer_in_time(&self) -> bool {
+    pub(super) fn coordinators_answer_in_time(&self) -> bool {
         self.coordination == Coordination::Strict || 2 * self.slowest() < 90 * MILLISECOND
     }
 }

@@ -514,7 +514,8 @@ impl World {
         // may then have no time left to ask the new one. The manual allows an attempt where "the name moves to
         // another".
         let since = (self.regrouped + VIEWS_SETTLE).max(self.silence_noticed) + 10 * self.plan.slowest();
-        let asks = self.plan.coordination != super::plan::Coordination::Local && self.plan.owners_answer_in_time();
+        let asks =
+            self.plan.coordination != super::plan::Coordination::Local && self.plan.coordinators_answer_in_time();
         let haunted = self.ghosts().any(|run| !self.seen_ending.contains(&run));
         let other = (0..SLOTS).find(|&slot| self.run_of(slot) == Some(other))?;
         let sees = |slot: usize| -> Vec<usize> {

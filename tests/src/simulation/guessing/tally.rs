@@ -18,7 +18,7 @@ pub enum Proof {
     /// The directory has checked the password.
     Forwarded,
     /// A member has reported that it throttled the password.
-    HeldBack,
+    Throttled,
     /// The attacker then sent the correct password in the same way, and it reached the directory.
     RightOneFollowed,
 }
@@ -112,7 +112,7 @@ impl<Password: Eq + Hash> Tally<Password> {
                     checks.len(),
                     now.since(during.start),
                     by(Proof::Forwarded),
-                    by(Proof::HeldBack),
+                    by(Proof::Throttled),
                     by(Proof::RightOneFollowed),
                 ));
             }

@@ -23,7 +23,7 @@ pub struct Twin<Source, Password> {
     changes: Vec<Range<Tick>>,
     /// The last failure that would have locked the account.
     locked: Option<Tick>,
-    last_right_held_back: Option<Password>,
+    last_right_throttled: Option<Password>,
     /// The latest different passwords of each source that have not logged in.
     refused: BTreeMap<Source, VecDeque<(Password, Tick)>>,
 }
@@ -37,7 +37,7 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
             flushes: Vec::new(),
             changes: Vec::new(),
             locked: None,
-            last_right_held_back: None,
+            last_right_throttled: None,
             refused: BTreeMap::new(),
         }
     }
@@ -55,9 +55,9 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
     /// Notes that the correct password is throttled. That is not a failure, but the manual lets a prevented lockout run
     /// "from the password that exceeds the threshold, which may be Alice's own". Only the user's first attempt can be
     /// that password.
-    pub fn held_back_right(&mut self, password: &Password, at: Tick) {
-        if self.last_right_held_back.as_ref() != Some(password) {
-            self.last_right_held_back = Some(password.clone());
+    pub fn throttled_right(&mut self, password: &Password, at: Tick) {
+        if self.last_right_throttled.as_ref() != Some(password) {
+            self.last_right_throttled = Some(password.clone());
             self.end_window(at);
             self.lock_at_threshold(at..at);
         }
@@ -105,16 +105,16 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
 
     /// Returns true if the account would be locked when a bind begins, and there have been enough guesses to block its
     /// source.
-    pub fn may_stop(&self, source: &Source, began: Tick) -> bool {
-        self.may_stop_since(last_known(&self.flushes, began).max(last_known(&self.changes, began)), source, began)
+    pub fn may_block(&self, source: &Source, began: Tick) -> bool {
+        self.may_block_since(last_known(&self.flushes, began).max(last_known(&self.changes, began)), source, began)
     }
 
     /// Returns whether a source may be blocked at a member that has not made a read that would show a password change.
-    pub fn may_stop_unread(&self, source: &Source, began: Tick) -> bool {
-        self.may_stop_since(last_known(&self.flushes, began), source, began)
+    pub fn may_block_unread(&self, source: &Source, began: Tick) -> bool {
+        self.may_block_since(last_known(&self.flushes, began), source, began)
     }
 
-    fn may_stop_since(&self, freed: Tick, source: &Source, began: Tick) -> bool {
+    fn may_block_since(&self, freed: Tick, source: &Source, began: Tick) -> bool {
         let Some(extra_guesses) = self.terms.reserve.and(self.terms.extra_guesses) else { return false };
         let lock_time = self.terms.lock_time() + self.terms.rounding;
         let since = freed.max(Tick(began.0.saturating_sub(lock_time.as_millis() as u64)));

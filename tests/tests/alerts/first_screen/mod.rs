@@ -19,10 +19,10 @@ const GUIDE: &str = "docs/production.md";
 const USERS: [&str; 8] = ["alice", "bob", "carol", "dave", "erin", "frank", "grace", "heidi"];
 const LAPTOP: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 const PHONE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
-const GUESSER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 4);
+const ATTACKER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 4);
 const SPRAYED: &str = "Winter2026!";
 /// The manual guarantees that an address is blocked after this many guesses, with a lockout threshold of five.
-const GUESSES_UNTIL_STOP: usize = 26;
+const GUESSES_UNTIL_BLOCK: usize = 26;
 
 /// Every user has a twin account, which gets the same binds without the proxy.
 struct Site {
@@ -106,8 +106,9 @@ fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_
     assert_shown(&truth);
 
     let files = Scratch::new("reader");
-    let reader = format!("bindDN: \"{ADMIN}\", passwordFile: {}", files.write("password", ADMIN_PASSWORD).display());
-    proxy.reconfigure(&basis.section("directory", &reader).section("softLockout", "reserve: 2"));
+    let service_account =
+        format!("bindDN: \"{ADMIN}\", passwordFile: {}", files.write("password", ADMIN_PASSWORD).display());
+    proxy.reconfigure(&basis.section("directory", &service_account).section("softLockout", "reserve: 2"));
     proxy.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     for user in ["alice", "bob"] {
         assert_eq!(site.bind(LAPTOP, user, "right"), 0);
@@ -116,9 +117,9 @@ fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_
     let of_phone = site.fail(PHONE, "alice", &["old"; 20]);
 
     let guesses: Vec<String> = (0..40).map(|number| format!("guess {number}")).collect();
-    let of_guesser = site.fail(GUESSER, "bob", &guesses);
-    let of_spray: usize = ["erin", "frank", "grace"].map(|user| site.fail(GUESSER, user, &[SPRAYED])).iter().sum();
-    assert_eq!(site.bind(GUESSER, "heidi", SPRAYED), 0);
+    let of_attacker = site.fail(ATTACKER, "bob", &guesses);
+    let of_spray: usize = ["erin", "frank", "grace"].map(|user| site.fail(ATTACKER, user, &[SPRAYED])).iter().sum();
+    assert_eq!(site.bind(ATTACKER, "heidi", SPRAYED), 0);
 
     // Carol's account is locked by binds that bypass the proxy, and her phone keeps trying.
     for dn in [Slapd::dn("carol"), Site::twin("carol")] {
@@ -129,9 +130,9 @@ fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_
     let (locked, locked_directly) = (site.locked(Slapd::dn), site.locked(Site::twin));
     assert_eq!(locked, ["carol"]);
     assert_eq!(locked_directly, ["alice", "bob", "carol"]);
-    let sent = of_dave + of_phone + of_guesser + of_spray + of_locked;
+    let sent = of_dave + of_phone + of_attacker + of_spray + of_locked;
     let failed = 4 + 20 + 40 + 3 + 30;
-    let (held_back, stopped) = (GUESSES_UNTIL_STOP - of_guesser, 40 - GUESSES_UNTIL_STOP);
+    let (throttled, blocked) = (GUESSES_UNTIL_BLOCK - of_attacker, 40 - GUESSES_UNTIL_BLOCK);
     truth.extend([
         ("Safe from an old password", shown("safe", "green")),
         ("Binds refused as locked", shown(of_locked, "orange")),
@@ -139,14 +140,14 @@ fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_
         ("Unprotected attempts", shown(0, "text")),
         ("Lockouts prevented, at least", shown(locked_directly.len() - locked.len(), "green")),
         ("Failed binds kept from the directory", shown(failed - sent, "green")),
-        ("Binds held back", shown(held_back, "orange")),
-        ("Binds of stopped sources", shown(stopped, "red")),
+        ("Binds held back", shown(throttled, "orange")),
+        ("Binds of stopped sources", shown(blocked, "red")),
         ("Sprayed passwords", shown(1, "orange")),
         ("Logins with a sprayed password", shown(1, "red")),
         ("Failed binds: sent to the directory", shown(sent, "")),
         ("Failed binds: repeated password", shown(20 - of_phone, "")),
-        ("Failed binds: held back", shown(held_back, "")),
-        ("Failed binds: source stopped", shown(stopped, "")),
+        ("Failed binds: held back", shown(throttled, "")),
+        ("Failed binds: source stopped", shown(blocked, "")),
         ("Failed binds: sprayed password", shown(0, "")),
     ]);
     for screen in assert_shown(&truth) {

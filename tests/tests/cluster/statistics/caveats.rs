@@ -62,8 +62,8 @@ fn offenders_reports_that_the_devices_of_a_killed_member_are_missing() {
 #[test]
 fn lockouts_are_a_lower_bound_after_phones_have_tried_on_both_sides_of_a_partition() {
     let lab = Lab::start(&plan(3).section("lockoutPolicy", "maxFailures: 3, windowSeconds: 3600, lockoutSeconds: 0"));
-    let owners: Vec<_> = (0..30).map(|number| slapd().add_user(&format!("cut-off-{number}"), "right")).collect();
-    owners.iter().for_each(|dn| assert_eq!(login(lab.pod(0), dn, "right").0, 0));
+    let users: Vec<_> = (0..30).map(|number| slapd().add_user(&format!("cut-off-{number}"), "right")).collect();
+    users.iter().for_each(|dn| assert_eq!(login(lab.pod(0), dn, "right").0, 0));
     let is_lower_bound = || lab.pod(0).ask_api("/api/v1/report")["atLeast"] == true;
     assert!(!is_lower_bound());
 
@@ -71,7 +71,7 @@ fn lockouts_are_a_lower_bound_after_phones_have_tried_on_both_sides_of_a_partiti
     for (pod, others) in lab.pods().iter().zip([1.0, 1.0, 0.0]) {
         wait::until_true("the partition", SOON, || pod.links("in") == others && pod.links("out") == others);
     }
-    for dn in &owners {
+    for dn in &users {
         [0, 2, 1, 2].iter().for_each(|pod| assert_eq!(login(lab.pod(*pod), dn, "old").0, INVALID_CREDENTIALS));
     }
     assert!(is_lower_bound());

@@ -34,9 +34,9 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
         site.slapd.modify(dn, &[(Change::Replace, "userPassword", &[b"next"])]);
         assert_eq!(site.bind(member, dn, "next"), 0);
     }
-    let owners = site.add_people("locked", 30);
-    site.poll(&owners, 5);
-    assert!(owners.iter().all(|dn| site.slapd.locked(dn)));
+    let users = site.add_people("locked", 30);
+    site.poll(&users, 5);
+    assert!(users.iter().all(|dn| site.slapd.locked(dn)));
     let before = site.report();
     assert_eq!(before["shadow"]["lockouts"]["total"], 30);
     assert_eq!(before["shadow"]["rightPasswords"], 3);
@@ -45,7 +45,7 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
     let after = site.report();
     assert_eq!([&after["shadow"], &after["byDay"]], [&before["shadow"], &before["byDay"]]);
     assert!(is_as_early(site.counted_since(), began));
-    for dn in &owners {
+    for dn in &users {
         let explained = site.explain(dn);
         assert_eq!(explained["finding"], "lockedByOldPassword", "{explained}");
     }
@@ -61,11 +61,11 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
 fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
-    let owners = site.add_people("owner", 60);
-    site.poll(&owners, 3);
+    let users = site.add_people("owner", 60);
+    site.poll(&users, 3);
     sleep(A_WHILE);
     site.roll();
-    let explained = site.explain(&owners[0]);
+    let explained = site.explain(&users[0]);
     let phone = &explained["devices"][0];
     assert_eq!(explained["finding"], "oldPassword");
     assert_eq!(json!([phone["source"], phone["suppressed"], phone["forwarded"]]), json!([PHONE, 2, 1]));
@@ -75,7 +75,7 @@ fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
     for dn in typists.iter().cycle().take(5 * 8) {
         assert_eq!([site.bind(0, dn, "rihgt"), site.bind(1, dn, "right")], [INVALID_CREDENTIALS, 0]);
     }
-    site.poll(&owners, 3);
+    site.poll(&users, 3);
     let share = |member: &Proxy| member.metric("bindproxy_cluster_lockouts_prevented_total", &[]);
     let prevented = || site.members.iter().map(share).sum::<f64>();
     wait::until_true("the lockouts", SOON, || prevented() >= 60.0);
@@ -88,7 +88,7 @@ fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
     assert_eq!(site.failed_binds(), binds);
     assert_eq!(site.report()["total"]["lockoutsPrevented"], 60);
     assert!(is_as_early(site.counted_since(), began));
-    assert!(owners.iter().all(|dn| site.slapd.failures(dn) == 1));
+    assert!(users.iter().all(|dn| site.slapd.failures(dn) == 1));
 
     site.members[0].terminate();
     site.members[0].wait(SOON);
@@ -121,15 +121,15 @@ fn a_gap_from_a_crash_is_still_reported_after_the_next_rollout() {
 fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() {
     const INVENTED: u64 = 2_000;
     let mut site = Site::start(3, "Enforce");
-    let owners = site.add_people("owner", 10);
+    let users = site.add_people("owner", 10);
     let mut sent = 0;
     for signal in [Signal::STOP, Signal::KILL] {
-        site.poll(&owners, 3);
-        let mut stranger = site.members[2].endpoint().connect();
+        site.poll(&users, 3);
+        let mut attacker = site.members[2].endpoint().connect();
         for number in 0..INVENTED {
-            assert_eq!(stranger.bind(&format!("uid={number},dc=example,dc=org"), "guess"), INVALID_CREDENTIALS);
+            assert_eq!(attacker.bind(&format!("uid={number},dc=example,dc=org"), "guess"), INVALID_CREDENTIALS);
         }
-        drop(stranger);
+        drop(attacker);
         sent += 30 + INVENTED;
         sleep(A_WHILE);
         let before = site.counted_since();
@@ -163,8 +163,8 @@ fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() 
             assert!(refused + forwarded - overcount <= most, "{device}");
         }
     }
-    site.poll(&owners, 3);
-    assert!(owners.iter().all(|dn| site.slapd.failures(dn) == 1));
+    site.poll(&users, 3);
+    assert!(users.iter().all(|dn| site.slapd.failures(dn) == 1));
 }
 
 #[test]
@@ -172,8 +172,8 @@ fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() 
 fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads() {
     let mut site = Site::start(1, "Enforce");
     let began = site.counted_since();
-    let owners = site.add_people("owner", 2);
-    site.poll(&owners, 6);
+    let users = site.add_people("owner", 2);
+    site.poll(&users, 6);
     sleep(A_WHILE);
     let expected = json!({"refused": 10, "forwarded": 2, "lockoutsPrevented": 2});
     for _ in 0..2 {
@@ -188,7 +188,7 @@ fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads
     for program in [releases::previous().binary(), binary()] {
         site.members[0].set_program(&program);
         site.roll();
-        site.poll(&owners, 1);
-        assert!(owners.iter().all(|dn| site.slapd.failures(dn) == 1));
+        site.poll(&users, 1);
+        assert!(users.iter().all(|dn| site.slapd.failures(dn) == 1));
     }
 }

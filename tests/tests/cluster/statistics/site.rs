@@ -92,9 +92,9 @@ impl Site {
     }
 
     /// Sends each user's old password the given number of times, to one member after the other.
-    pub(super) fn poll(&self, owners: &[String], tries: usize) {
+    pub(super) fn poll(&self, users: &[String], tries: usize) {
         for round in 0..tries {
-            for (number, dn) in owners.iter().enumerate() {
+            for (number, dn) in users.iter().enumerate() {
                 assert_eq!(self.bind(round + number, dn, "old"), INVALID_CREDENTIALS);
             }
         }

@@ -123,12 +123,12 @@ fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
         storm.stop().expect_only(49);
         assert_eq!(directory.slapd.failures(&phone), 1);
 
-        let strangers: Vec<String> =
+        let unknown_names: Vec<String> =
             (0..1_200).map(|number| format!("uid=nobody-{number},ou=people,dc=example,dc=org")).collect();
         let mut spray =
-            Clients::at(proxies.addresses(), &strangers[0], "guess").count(8).every(Duration::from_millis(5));
-        for stranger in &strangers[1..] {
-            spray = spray.also(stranger, "guess");
+            Clients::at(proxies.addresses(), &unknown_names[0], "guess").count(8).every(Duration::from_millis(5));
+        for unknown_name in &unknown_names[1..] {
+            spray = spray.also(unknown_name, "guess");
         }
         let spray = spray.start();
         watch.fires("BindProxyCacheFull", &ours);

@@ -62,8 +62,8 @@ fn add_second_suffix(server: &DirectoryServer389) -> [String; 3] {
 fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_policies() {
     let server = &DirectoryServer389::start_without_tls();
     server.turn_access_log_off();
-    let reader = &server.add_user("reader", PASSWORD);
-    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(reader));
+    let service_account = &server.add_user("reader", PASSWORD);
+    let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(service_account));
     let set_password =
         |dn: &str, password: &str| server.modify(dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])]);
     let layout = |name: &'static str| Layout {
@@ -71,7 +71,7 @@ fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_p
         directory: server,
         set_password: Box::new(set_password),
         arguments: cleartext(&server.endpoint(), &[]),
-        service_account: reader,
+        service_account,
         users: [1, 2, 3].map(|number| server.add_user(&format!("{name}-{number}"), "right")),
         other_logins: vec![(MANAGER.to_owned(), MANAGER_PASSWORD)],
         has_soft_lockout: false,
@@ -89,12 +89,12 @@ fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_p
     add_rule(server, SUFFIX, &rule);
     front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "on")]);
     front::add(&mut server.admin(), &format!("cn=nsPwPolicyContainer,{PEOPLE}"), &[("objectClass", "nsContainer")]);
-    let exempt = add_policy(server, "user", reader, &[("passwordLockout", "off")]);
-    front::replace(&mut server.admin(), reader, &[("pwdpolicysubentry", &exempt)]);
+    let exempt = add_policy(server, "user", service_account, &[("passwordLockout", "off")]);
+    front::replace(&mut server.admin(), service_account, &[("pwdpolicysubentry", &exempt)]);
     let init_says = &["WARN", "unknown, because the directory hides a policy", "Different incorrect passwords"];
     Layout { init_says, expected: Expected::Reason("PolicyUnreadable"), ..layout("hidden-default") }.play();
 
-    add_rule(server, "cn=config", &grant::configuration_rule(reader));
+    add_rule(server, "cn=config", &grant::configuration_rule(service_account));
     // The date stays in the entry when expiry is disabled.
     let dated = &server.add_user("dated-reader", PASSWORD);
     add_rule(server, SUFFIX, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(dated)));

@@ -78,7 +78,7 @@ fn a_user_who_locks_their_own_account_during_a_failed_bind() {
 fn a_default_policy_that_records_but_ignores_locks_is_reported_as_no_lockout() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE")]);
-    front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", POLICY)]);
+    front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", POLICY)]);
     let running = site.play("ignored locks", |it| it.expected = Expected::Reason("NoLockout"));
     let dn = Slapd::dn("ann");
     running.guess(&dn, 12);

@@ -46,7 +46,7 @@ fn a_laxer_visible_policy_is_reported_after_one_early_lockout() {
 #[test]
 fn a_visible_exemption_makes_init_warn_of_a_hidden_policy() {
     let site = with_hidden_default(&[("pwdLockout", "FALSE")]);
-    front::replace(&mut site.slapd.admin(), &site.reader, &[("pwdPolicySubentry", LAX)]);
+    front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", LAX)]);
     site.play("exemption", |it| {
         it.init_says = &["WARN", "unknown, because the directory hides a policy"];
         locks_once(it, "PolicyUnreadable");

@@ -18,7 +18,7 @@ pub(super) const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
 
 pub(super) struct Site {
     pub(super) slapd: Slapd,
-    pub(super) reader: String,
+    pub(super) service_account: String,
     files: Scratch,
 }
 
@@ -46,7 +46,7 @@ impl Site {
         let files = Scratch::new("layout");
         let slapd = Slapd::start(&settings(&files));
         front::replace(&mut slapd.admin(), POLICY, &[("pwdMustChange", "FALSE")]);
-        Self { reader: slapd.add_user("reader", PASSWORD), slapd, files }
+        Self { service_account: slapd.add_user("reader", PASSWORD), slapd, files }
     }
 
     pub(super) fn with_second_database(rights: &str) -> Self {
@@ -73,7 +73,7 @@ impl Site {
             directory: &self.slapd,
             set_password: Box::new(set_password),
             arguments: cleartext(&self.slapd.endpoint(), &[]),
-            service_account: &self.reader,
+            service_account: &self.service_account,
             users: self.users(),
             other_logins: vec![(ADMIN.to_owned(), ADMIN_PASSWORD)],
             has_soft_lockout: false,
@@ -155,7 +155,7 @@ fn a_second_database_that_denies_searches_with_50_is_reported_as_invisible_accou
 fn a_service_account_password_that_expires_soon_causes_a_warning() {
     let site = Site::start(|_| Settings::default());
     let changed = time_after(-360 * 86_400);
-    site.slapd.modify(&site.reader, &[(Change::Replace, "pwdChangedTime", &[changed.as_bytes()])]);
+    site.slapd.modify(&site.service_account, &[(Change::Replace, "pwdChangedTime", &[changed.as_bytes()])]);
     let running = site.play("expiring password", |it| {
         it.init_says = &["WARN", "the password of the service account expires at"];
         it.expected = Expected::Reason("Safe");

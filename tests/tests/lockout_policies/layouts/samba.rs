@@ -64,7 +64,7 @@ fn a_new_controller(samba: &Samba, layout: Layout<'_>) {
 #[test]
 fn init_reports_the_true_protection_from_the_default_password_age_to_a_hidden_policy() {
     let (samba, _turn) = with_threshold("3");
-    let reader = &samba.add_user("layout-reader", PASSWORD);
+    let service_account = &samba.add_user("layout-reader", PASSWORD);
     let url = samba.ldaps().url();
     let pin = Init::default().pin(&url);
     let set_password =
@@ -86,7 +86,7 @@ fn init_reports_the_true_protection_from_the_default_password_age_to_a_hidden_po
     let init_says = &["WARN", "the password of the service account expires at"];
     Layout { init_says, expected: Expected::Reason("Safe"), ..layout("expiring") }.play();
 
-    front::replace(&mut samba.admin(), reader, &[("userAccountControl", NEVER_EXPIRES)]);
+    front::replace(&mut samba.admin(), service_account, &[("userAccountControl", NEVER_EXPIRES)]);
     let ordinary = layout("ordinary").play();
     let protected = samba.add_user("protected", "right");
     samba.modify(&Samba::dn("Protected Users"), &[(Change::Add, "member", &[protected.as_bytes()])]);

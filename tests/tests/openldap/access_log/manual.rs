@@ -50,9 +50,9 @@ fn the_page_shows_real_output() {
     let mail = |dn| request::modify(dn, &[(Change::Replace, "mail", &[b"new@example.org"])]);
     let mut admin = log_in(&proxy.endpoint(), ADMIN, ADMIN_PASSWORD);
     assert_eq!([&alice, &bob].map(|dn| admin.ask(&mail(dn)).code()), [0, 0]);
-    let mut owner = log_in(&proxy.endpoint(), &alice, "right");
-    assert_eq!(crowd::search(&mut owner, &alice), 0);
-    assert_eq!(owner.ask(&request::replace_password(&alice, "better")).code(), 0);
+    let mut user = log_in(&proxy.endpoint(), &alice, "right");
+    assert_eq!(crowd::search(&mut user, &alice), 0);
+    assert_eq!(user.ask(&request::replace_password(&alice, "better")).code(), 0);
     assert_eq!(log_in(&proxy.endpoint(), &bob, "right").ask(&request::delete(&alice)).code(), 50);
     let event = log.after_end_of(proxy).remove(1).0;
 

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use bindproxy::codec::code::SUCCESS;
-use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, WEBMAIL, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, Site, WEBMAIL, assert_blocked, guess, login_from, start};
 use bindproxy_tests::proxy::{Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
@@ -30,14 +30,14 @@ fn a_flush_reports_only_the_block_that_it_ended() {
     let blocks = &flush(&proxy, &json!({ "name": "dav" }))["blocks"];
     assert_eq!((&blocks["ended"], &blocks["moreMayRemain"]), (&json!([]), &json!(false)));
     assert_eq!(blocks["remaining"][0]["person"]["login"], "dave");
-    assert_stopped(&site.slapd, GUESSER, &front, &dave);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dave);
 
     let output = run(&proxy, &["flush", "dave"]);
     assert!(output.contains("Ended the block on logins through Webmail."), "{output}");
     assert!(output.ends_with("No block remains.\n"), "{output}");
     let output = run(&proxy, &["flush", "dave"]);
     assert!(output.ends_with("This flush ended no block.\nNo block remains.\n"), "{output}");
-    assert_eq!(login_from(GUESSER, &front, &dave, RIGHT), SUCCESS);
+    assert_eq!(login_from(ATTACKER, &front, &dave, RIGHT), SUCCESS);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_flush_reports_an_ended_block_even_if_it_cannot_name_the_user() {
     proxy.restart();
     let output = run(&proxy, &["flush", "--all"]);
     assert!(output.contains("Blocks that are not listed here may remain."), "{output}");
-    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dave);
+    assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &dave);
 
     site.slapd.stop();
     let blocks = &flush(&proxy, &json!({ "all": true }))["blocks"];

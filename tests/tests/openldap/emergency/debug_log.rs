@@ -1,7 +1,7 @@
 //! At the debug level, each bind that the proxy rejects leaves one line with the reason.
 
 use bindproxy::codec::code::SUCCESS;
-use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, Site, guess, login_from, start};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
@@ -21,14 +21,14 @@ fn rejections(proxy: &Proxy) -> Vec<Value> {
 fn assert_logged(proxy: &Proxy, front: &Endpoint, name: &str, passwords: [&str; 2], reason: &str) {
     let before = rejections(proxy).len();
     for password in passwords {
-        assert_ne!(login_from(GUESSER, front, name, password), SUCCESS);
+        assert_ne!(login_from(ATTACKER, front, name, password), SUCCESS);
     }
     let lines = &rejections(proxy)[before..];
     assert_eq!(lines.len(), 2, "{reason}: {lines:?}");
     for line in lines {
         assert!(line["reason"].as_str().unwrap().contains(reason), "{line}");
         assert!(line["name"].as_str().unwrap().starts_with('~'), "{line}");
-        assert_eq!((&line["level"], &line["source"]), (&"DEBUG".into(), &GUESSER.to_string().into()));
+        assert_eq!((&line["level"], &line["source"]), (&"DEBUG".into(), &ATTACKER.to_string().into()));
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
-use bindproxy_tests::guessing::{GUESSER, RIGHT, Site, assert_stopped, guess, login_from};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, Site, assert_blocked, guess, login_from};
 use bindproxy_tests::releases::repository;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -81,7 +81,7 @@ fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
         let status = host.run("bindproxy status");
         status.lines().find_map(|line| line.strip_prefix("mode ")).unwrap().trim().to_owned()
     };
-    let mut client = host.endpoint().connect_from(GUESSER);
+    let mut client = host.endpoint().connect_from(ATTACKER);
     let before = slapd.binds(dn);
     assert_eq!(client.bind(dn, password), INVALID_CREDENTIALS);
     assert_eq!(slapd.binds(dn), before);
@@ -130,12 +130,12 @@ fn end_a_block(host: &Host, site: &Site) {
     let output = host.run(section.quoted("bindproxy flush --all"));
     assert!(output.contains("This flush ended no block.\nThese blocks remain:"), "{output}");
     assert!(output.contains("\ndave  through 127.0.0.2 ") && output.contains("\nerin  through 127.0.0.2 "), "{output}");
-    assert_stopped(&site.slapd, GUESSER, &front, &dave);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dave);
 
     let output = host.run(section.quoted("bindproxy flush dave"));
     let without_time = |text: &str| regex::Regex::new(r"\d+m\d+s").unwrap().replace_all(text, "TIME").into_owned();
     assert!(without_time(&output).ends_with(&without_time(section.blocks("text")[0])), "{output}");
-    assert_eq!(login_from(GUESSER, &front, &dave, RIGHT), SUCCESS);
+    assert_eq!(login_from(ATTACKER, &front, &dave, RIGHT), SUCCESS);
 
     bypass(host, &site.slapd, &erin, RIGHT, SUCCESS);
 }

@@ -6,7 +6,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy_tests::guessing::{
-    GUESSER, OWNER, RIGHT, Site, WEBMAIL, assert_stopped, guess, guess_through_pods, login_from, pod, start,
+    ATTACKER, RIGHT, Site, USER, WEBMAIL, assert_blocked, guess, guess_through_pods, login_from, pod, start,
 };
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
@@ -46,9 +46,9 @@ fn sixteen_pods_of_one_application_get_26_passwords_checked_and_another_one_stil
         assert_eq!(login_from(pod(checked - 1), front, &in_time, RIGHT), 0);
         guess_through_pods(front, &too_late, 0..checked);
         // This address has sent nothing yet, like a pod after a rollout.
-        assert_stopped(&site.slapd, GUESSER, front, &too_late);
+        assert_blocked(&site.slapd, ATTACKER, front, &too_late);
         guess_through_pods(front, &too_late, checked..60);
-        assert_eq!(login_from(OWNER, &wiki, &too_late, RIGHT), at_wiki);
+        assert_eq!(login_from(USER, &wiki, &too_late, RIGHT), at_wiki);
     }
 }
 
@@ -61,19 +61,19 @@ fn three_typos_over_several_pods_leave_the_last_attempt_to_the_user() {
     // All the ways in which three binds can be spread over pods. If sources are addresses, a new pod uses the last
     // attempt.
     let spreads = [([0, 0, 0], 0), ([0, 1, 0], 0), ([0, 1, 1], 0), ([0, 0, 1], 49), ([0, 1, 2], 49)];
-    let mut owners = Vec::new();
+    let mut users = Vec::new();
     for (pods, by_address) in spreads {
         for (front, expected) in [(&webmail, 0), (&unnamed, by_address)] {
-            let dn = site.add_account(&format!("owner-{}", owners.len()));
+            let dn = site.add_account(&format!("owner-{}", users.len()));
             for (turn, typed) in pods.into_iter().zip(["rihgt", "rigth", "Right"]) {
                 assert_eq!(login_from(pod(turn), front, &dn, typed), 49);
             }
             login_from(pod(0), front, &dn, RIGHT);
-            owners.push((front, dn, expected));
+            users.push((front, dn, expected));
         }
     }
     sleep(Duration::from_millis(1_100));
-    for (front, dn, expected) in owners {
+    for (front, dn, expected) in users {
         assert_eq!(login_from(pod(1), front, &dn, RIGHT), expected, "{dn}");
         assert!(!site.slapd.locked(&dn), "{dn}");
     }
@@ -86,13 +86,13 @@ fn two_applications_at_one_address_are_told_apart() {
     let proxy = start(&configuration);
     let [alice, bob] = ["alice", "bob"].map(|user| site.add_known_account(user, &wiki));
     guess(&webmail, &alice, 0..60);
-    assert_stopped(&site.slapd, GUESSER, &webmail, &alice);
+    assert_blocked(&site.slapd, ATTACKER, &webmail, &alice);
     let said = sentence(&proxy, &alice);
     assert!(said.contains("log in through Webmail for") && said.ends_with("Other applications still work."), "{said}");
-    assert_eq!([&wiki, &proxy.endpoint()].map(|front| login_from(GUESSER, front, &alice, RIGHT)), [0, 0]);
+    assert_eq!([&wiki, &proxy.endpoint()].map(|front| login_from(ATTACKER, front, &alice, RIGHT)), [0, 0]);
 
     for front in [&webmail, &wiki, &webmail, &wiki] {
-        assert_eq!(login_from(GUESSER, front, &bob, "old"), 49);
+        assert_eq!(login_from(ATTACKER, front, &bob, "old"), 49);
     }
     let said = run(&proxy, &["explain", "bob"]);
     assert!(said.contains("It connects through Webmail.") && said.contains("It connects through Wiki."), "{said}");
@@ -190,7 +190,7 @@ fn many_listeners_give_no_more_guesses_than_many_addresses() {
         guess(&fronts[number % 16], &dn, number..number + 1);
     }
     for front in fronts.iter().chain([&unnamed]) {
-        assert_stopped(&site.slapd, GUESSER, front, &dn);
+        assert_blocked(&site.slapd, ATTACKER, front, &dn);
     }
     assert_eq!(site.slapd.failures(&dn), 3);
 }
@@ -201,7 +201,7 @@ fn a_reload_names_open_connections_and_a_new_name_lifts_a_block_for_a_few_guesse
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
-    let mut kept = front.connect_from(GUESSER);
+    let mut kept = front.connect_from(ATTACKER);
     guess(&front, &dn, 0..26);
     assert_eq!(kept.bind(&dn, RIGHT), 49);
     for name in ["Webmail", "Mail"] {
@@ -213,7 +213,7 @@ fn a_reload_names_open_connections_and_a_new_name_lifts_a_block_for_a_few_guesse
         for number in 0..5 {
             assert_eq!(kept.bind(&dn, format!("{name}-{number}")), 49);
         }
-        assert_stopped(&site.slapd, OWNER, &front, &dn);
+        assert_blocked(&site.slapd, USER, &front, &dn);
         assert_eq!(login(&proxy.unix(), &dn, RIGHT), 49);
         let said = sentence(&proxy, &dn);
         assert!(said.contains(&format!("cannot log in through {name} for")), "{said}");

@@ -1,7 +1,7 @@
 //! For an account that never blocks a source, the known-good password does not wait. So a burst of guesses must not
 //! queue, or that password would overtake them.
 
-use bindproxy_tests::guessing::{OWNER, RIGHT, Site, login_from, start};
+use bindproxy_tests::guessing::{RIGHT, Site, USER, login_from, start};
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -40,15 +40,16 @@ fn twenty_incorrect_passwords_at_once_do_not_lock_a_hidden_account() {
 fn twenty_incorrect_passwords_do_not_lock_an_account_while_the_service_account_fails() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("reader");
-    let reader = format!("bindDN: '{}', passwordFile: {}", Slapd::dn("gone"), files.write("password", "x").display());
+    let service_account =
+        format!("bindDN: '{}', passwordFile: {}", Slapd::dn("gone"), files.write("password", "x").display());
     let proxy = Configuration::in_front_of(&site.slapd.endpoint())
         .section("upstreamPolicy", PATIENT)
         .section("softLockout", "")
-        .section("directory", &reader)
+        .section("directory", &service_account)
         .section("lockoutPolicy", WRITTEN_POLICY)
         .start();
     let dn = site.add_account("alice");
-    wait::until_true("a login", PATIENCE, || login_from(OWNER, &proxy.endpoint(), &dn, RIGHT) == 0);
+    wait::until_true("a login", PATIENCE, || login_from(USER, &proxy.endpoint(), &dn, RIGHT) == 0);
     assert_eq!((right_password_after(20, &proxy, &dn), site.slapd.locked(&dn)), (0, false));
     assert!(proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", "unreadable")]) > 0.0);
 }
@@ -76,9 +77,9 @@ mod slow {
         exempt(&site, &dn, &policy);
         site.slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"{SASL}alice"])]);
         let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY).argument("--workers=1"));
-        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+        assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
         assert_eq!(right_password_after(6, &proxy, &dn), 0);
-        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0, "after six guesses");
+        assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0, "after six guesses");
         let more: Vec<String> = guesses_and_the_right_password(305).split_off(6);
         let codes: Vec<u32> = send_at_once(&proxy, &dn, &more).iter_mut().map(|it| it.frame().code()).collect();
         assert_eq!(codes, [49; 300]);

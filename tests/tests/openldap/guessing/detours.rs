@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::process::Command;
 
 use bindproxy_tests::cluster::Cluster;
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
@@ -35,13 +35,13 @@ fn three_members_count_the_guesses_together() {
     for numbers in [0..36, 36..GUESSES] {
         numbers.for_each(|number| guess(&fronts[number % 3], &dn, number..number + 1));
         wait_until_heard();
-        fronts.iter().for_each(|front| assert_stopped(&site.slapd, GUESSER, front, &dn));
+        fronts.iter().for_each(|front| assert_blocked(&site.slapd, ATTACKER, front, &dn));
     }
     assert_eq!(site.slapd.failures(&dn), 2);
-    assert_eq!(fronts.each_ref().map(|front| login_from(OWNER, front, &dn, RIGHT)), [0; 3]);
+    assert_eq!(fronts.each_ref().map(|front| login_from(USER, front, &dn, RIGHT)), [0; 3]);
 
     run(&members[1], &["flush", &dn]);
-    assert_eq!(fronts.each_ref().map(|front| login_from(GUESSER, front, &dn, RIGHT)), [0; 3]);
+    assert_eq!(fronts.each_ref().map(|front| login_from(ATTACKER, front, &dn, RIGHT)), [0; 3]);
 }
 
 /// Returns 81 ways to write a user's DN, the usual one first. They differ in the names of the attribute types, so only
@@ -70,10 +70,10 @@ fn all_spellings_of_a_name_share_one_guess_limit() {
         let names = spellings(user);
         (0..GUESSES).for_each(|number| guess(&front, &names[1 + number % used], number..number + 1));
         for name in &names {
-            assert_eq!(login_from(GUESSER, &front, name, RIGHT), 49, "{name}");
+            assert_eq!(login_from(ATTACKER, &front, name, RIGHT), 49, "{name}");
         }
         assert_eq!((site.slapd.binds(&dn), site.slapd.locked(&dn)), (3, false), "one login and two guesses");
-        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0);
+        assert_eq!(login_from(USER, &front, &dn, RIGHT), 0);
         assert!(names.iter().all(|name| login(&site.slapd.endpoint(), name, RIGHT) == 0), "slapd takes each spelling");
     }
 }
@@ -106,10 +106,10 @@ fn the_login_of_the_status_page_has_the_same_guess_limit() {
 
     let mut passwords: Vec<String> = (0..GUESSES).map(|number| format!("guess-{number}")).collect();
     passwords.push(RIGHT.to_owned());
-    assert_eq!(sign_in(GUESSER, &passwords), [403; GUESSES + 1]);
+    assert_eq!(sign_in(ATTACKER, &passwords), [403; GUESSES + 1]);
     assert_eq!(site.slapd.binds(&dn), 3, "one login and two guesses");
-    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dn);
-    assert_eq!(sign_in(OWNER, &[RIGHT.to_owned()]), [303]);
+    assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &dn);
+    assert_eq!(sign_in(USER, &[RIGHT.to_owned()]), [303]);
 }
 
 #[test]
@@ -118,16 +118,16 @@ fn a_flood_of_other_names_evicts_neither_the_guess_count_nor_the_block() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("cache", "maxEntries: 50, firstTTLSeconds: 900"));
     let front = proxy.endpoint();
-    let [counted, stopped] = ["counted", "stopped"].map(|user| site.add_known_account(user, &front));
+    let [counted, blocked] = ["counted", "stopped"].map(|user| site.add_known_account(user, &front));
     guess(&front, &counted, 0..15);
-    guess(&front, &stopped, 0..GUESSES);
+    guess(&front, &blocked, 0..GUESSES);
 
     (0..NAMES).for_each(|number| guess(&front, &Slapd::dn(&format!("invented-{number}")), 0..1));
     proxy.wait_for_metric("bindproxy_cache_removals_total", &[("reason", "capacity")], (NAMES - 50) as f64);
 
     guess(&front, &counted, 15..30);
-    for dn in [&counted, &stopped] {
-        assert_stopped(&site.slapd, GUESSER, &front, dn);
-        assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "{dn}");
+    for dn in [&counted, &blocked] {
+        assert_blocked(&site.slapd, ATTACKER, &front, dn);
+        assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "{dn}");
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_tests::guessing::{
-    GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start, stop_ends_with_the_lock_time,
+    ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, block_ends_with_the_lock_time, guess, login_from, start,
 };
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::Settings;
@@ -16,7 +16,7 @@ fn the_block_ends_when_the_lockout_would_have_ended() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockoutDuration", "4")]);
     let proxy = start(&site.soft_lockout(""));
-    stop_ends_with_the_lock_time(&site.slapd, &proxy.endpoint(), &site.add_account("alice"), Duration::from_secs(4));
+    block_ends_with_the_lock_time(&site.slapd, &proxy.endpoint(), &site.add_account("alice"), Duration::from_secs(4));
 }
 
 #[test]
@@ -26,12 +26,12 @@ fn a_password_change_through_the_proxy_ends_the_block_at_the_next_read() {
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
     guess(&front, &dn, 0..GUESSES);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
 
-    let mut owner = front.connect_from(OWNER);
-    assert_eq!(owner.bind(&dn, RIGHT), 0);
-    assert_eq!(owner.ask(&request::password_modify(None, Some(RIGHT), "new")).code(), 0);
-    wait::until_true("the end of the stop", PATIENCE, || login_from(GUESSER, &front, &dn, "new") == 0);
+    let mut user = front.connect_from(USER);
+    assert_eq!(user.bind(&dn, RIGHT), 0);
+    assert_eq!(user.ask(&request::password_modify(None, Some(RIGHT), "new")).code(), 0);
+    wait::until_true("the end of the stop", PATIENCE, || login_from(ATTACKER, &front, &dn, "new") == 0);
 }
 
 #[test]
@@ -41,13 +41,13 @@ fn a_reload_that_removes_the_guess_limit_ends_all_blocks() {
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
     guess(&front, &dn, 0..GUESSES);
-    assert_stopped(&site.slapd, OWNER, &front, &dn);
+    assert_blocked(&site.slapd, USER, &front, &dn);
 
     proxy.reconfigure(&site.soft_lockout("extraGuesses: -1"));
-    assert_eq!([OWNER, GUESSER].map(|source| login_from(source, &front, &dn, RIGHT)), [0, 0]);
+    assert_eq!([USER, ATTACKER].map(|source| login_from(source, &front, &dn, RIGHT)), [0, 0]);
     guess(&front, &dn, GUESSES..2 * GUESSES);
     assert!(!site.slapd.locked(&dn));
-    assert_eq!(login_from(GUESSER, &front, &dn, RIGHT), 0, "after as many guesses again");
+    assert_eq!(login_from(ATTACKER, &front, &dn, RIGHT), 0, "after as many guesses again");
 }
 
 #[test]
@@ -58,10 +58,10 @@ fn a_flush_of_the_name_renews_the_guess_limit_once_and_a_flush_of_all_does_not()
     let dn = site.add_known_account("alice", &front);
     guess(&front, &dn, 0..GUESSES);
     run(&proxy, &["flush", "--all"]);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
 
     run(&proxy, &["flush", &dn]);
-    assert_eq!(login_from(GUESSER, &front, &dn, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &front, &dn, RIGHT), 0);
     guess(&front, &dn, GUESSES..2 * GUESSES);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
 }

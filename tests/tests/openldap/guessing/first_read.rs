@@ -6,7 +6,7 @@ use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy::codec::op;
 use bindproxy_tests::forwarder::Forwarder;
 use bindproxy_tests::front::{Front, Request};
-use bindproxy_tests::guessing::{OWNER, RIGHT, Site, login_from, start};
+use bindproxy_tests::guessing::{RIGHT, Site, USER, login_from, start};
 use bindproxy_tests::hold::Hold;
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
@@ -31,10 +31,10 @@ fn moved_up(site: &Site, directory: &Endpoint, users: &[&str], files: &Scratch) 
     }
     proxy.terminate();
     assert!(proxy.wait(3 * PATIENCE).success());
-    let reader = site.add_account("reader");
+    let service_account = site.add_account("reader");
     let password = files.write("password", RIGHT);
     cache_alone
-        .section("directory", &format!("bindDN: '{reader}', passwordFile: {}", password.display()))
+        .section("directory", &format!("bindDN: '{service_account}', passwordFile: {}", password.display()))
         .section("softLockout", "")
 }
 
@@ -67,7 +67,7 @@ fn sixty_guesses_after_a_restart_lock_no_account_at_a_distant_directory() {
     let alice = Slapd::dn("alice");
     assert_all_are_refused(&proxy, &alice, &guesses(60));
     assert_eq!(site.slapd.failures(&alice), 2);
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);
 }
 
 fn reads_alice_or_bob(request: &Request) -> bool {
@@ -142,6 +142,6 @@ mod slow {
         held.release();
         assert!(clients.into_iter().all(|mut client| client.frame().code() == INVALID_CREDENTIALS));
         assert_eq!(site.slapd.failures(&alice), 2);
-        assert_eq!(login_from(OWNER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);
+        assert_eq!(login_from(USER, &proxy.endpoint(), &alice, RIGHT), SUCCESS);
     }
 }

@@ -1,7 +1,7 @@
 //! An attacker gains nothing from a write that only seems to succeed. The same holds for a real unlock, because the
 //! proxy cannot tell the two apart.
 
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::request::{self, Change, Scope};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, PEOPLE, Settings, Slapd};
@@ -90,10 +90,10 @@ fn no_write_renews_the_guess_limit_or_ends_a_block() {
     for (user, write) in WRITES {
         let dn = site.add_known_account(user, &front);
         guess_and_write(&site.slapd, &front, user, 40, write);
-        if login_from(GUESSER, &front, &dn, RIGHT) == 0 {
+        if login_from(ATTACKER, &front, &dn, RIGHT) == 0 {
             guessed.push(user);
         }
-        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0, "{user}");
+        assert_eq!(login_from(USER, &front, &dn, RIGHT), 0, "{user}");
     }
     assert!(guessed.is_empty(), "the guesser has logged in as {guessed:?}");
 }
@@ -106,10 +106,10 @@ fn after_an_unlock_a_block_lasts_until_a_flush() {
     let dn = site.add_known_account("alice", &front);
     guess(&front, &dn, 0..GUESSES);
     assert_eq!(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD).ask(&unlock("alice")).code(), 0);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
     assert!(run(&proxy, &["explain", &dn]).contains("Flush after an unlock"));
     run(&proxy, &["flush", &dn]);
-    assert_eq!(login_from(GUESSER, &front, &dn, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &front, &dn, RIGHT), 0);
 }
 
 #[test]
@@ -124,9 +124,9 @@ fn only_a_flush_and_no_write_gives_a_hidden_account_another_attempt() {
     assert_eq!(login_from([127, 0, 0, 9].into(), &front, &dn, "takes the last attempt"), 49);
     let reset = request::replace_password(&dn, "new");
     assert_eq!(crowd::log_in(&front, ADMIN, ADMIN_PASSWORD).ask(&reset).code(), 0);
-    assert_eq!(login_from(OWNER, &front, &dn, "new"), 49, "the proxy cannot see the reset");
+    assert_eq!(login_from(USER, &front, &dn, "new"), 49, "the proxy cannot see the reset");
     let explained = run(&proxy, &["explain", &dn]);
     assert!(explained.contains("(flush), even after an unlock or a password reset"), "{explained}");
     run(&proxy, &["flush", &dn]);
-    assert_eq!(login_from(OWNER, &front, &dn, "new"), 0);
+    assert_eq!(login_from(USER, &front, &dn, "new"), 0);
 }

@@ -4,7 +4,7 @@
 use std::net::Ipv4Addr;
 use std::thread;
 
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::Stopwatch;
@@ -17,9 +17,9 @@ fn one_address_gets_26_passwords_checked() {
     let front = proxy.endpoint();
     let [in_time, too_late] = ["in-time", "too-late"].map(|user| site.add_known_account(user, &front));
     guess(&front, &in_time, 0..25);
-    assert_eq!(login_from(GUESSER, &front, &in_time, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &front, &in_time, RIGHT), 0);
     guess(&front, &too_late, 0..26);
-    assert_stopped(&site.slapd, GUESSER, &front, &too_late);
+    assert_blocked(&site.slapd, ATTACKER, &front, &too_late);
 }
 
 /// Otherwise, a phone that polls would renew the attacker's guess limit every minute.
@@ -31,9 +31,9 @@ fn logins_of_the_user_do_not_renew_the_extra_guesses() {
     let dn = site.add_known_account("alice", &front);
     for first in (0..GUESSES).step_by(10) {
         guess(&front, &dn, first..first + 10);
-        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0, "after guess {first}");
+        assert_eq!(login_from(USER, &front, &dn, RIGHT), 0, "after guess {first}");
     }
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
 }
 
 #[test]
@@ -45,12 +45,12 @@ fn guesses_from_many_addresses_block_all_sources_but_do_not_lock_the_account() {
     for host in 1..=150 {
         assert_eq!(login_from(Ipv4Addr::new(127, 0, 1, host), &front, &dn, &format!("guess-{host}")), 49);
     }
-    for source in [Ipv4Addr::new(127, 0, 1, 1), Ipv4Addr::new(127, 0, 1, 151), OWNER] {
-        assert_stopped(&site.slapd, source, &front, &dn);
+    for source in [Ipv4Addr::new(127, 0, 1, 1), Ipv4Addr::new(127, 0, 1, 151), USER] {
+        assert_blocked(&site.slapd, source, &front, &dn);
     }
     assert_eq!(login(&proxy.unix(), &dn, RIGHT), 49, "at the unix socket");
     assert_eq!(site.slapd.failures(&dn), 3);
-    assert_eq!(login_from(OWNER, &front, &colleague, RIGHT), 0);
+    assert_eq!(login_from(USER, &front, &colleague, RIGHT), 0);
     assert_eq!(login(&site.slapd.endpoint(), &dn, RIGHT), 0);
 }
 
@@ -61,10 +61,10 @@ fn without_extra_guesses_all_sources_are_blocked_one_failure_after_the_threshold
     let front = proxy.endpoint();
     let [in_time, too_late] = ["in-time", "too-late"].map(|user| site.add_known_account(user, &front));
     guess(&front, &in_time, 0..5);
-    assert_eq!(login_from(GUESSER, &front, &in_time, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &front, &in_time, RIGHT), 0);
     guess(&front, &too_late, 0..6);
-    for source in [GUESSER, OWNER] {
-        assert_stopped(&site.slapd, source, &front, &too_late);
+    for source in [ATTACKER, USER] {
+        assert_blocked(&site.slapd, source, &front, &too_late);
     }
 }
 
@@ -78,7 +78,7 @@ fn ten_thousand_binds_of_a_blocked_source_cause_one_read_per_check_seconds() {
     let front = proxy.endpoint();
     let dn = site.add_known_account("alice", &front);
     guess(&front, &dn, 0..GUESSES);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
 
     let reads = || site.slapd.logged(&format!("SRCH base=\"{dn}\"")) as u64;
     let watch = Stopwatch::start();

@@ -2,7 +2,7 @@
 
 use bindproxy_tests::front::Front;
 use bindproxy_tests::guessing::{
-    GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start, with_soft_lockout,
+    ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start, with_soft_lockout,
 };
 use bindproxy_tests::hold::Hold;
 use bindproxy_tests::ldap::{Connection, Endpoint};
@@ -16,7 +16,7 @@ use bindproxy_tests::{ports, request};
 pub(super) fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec<Connection> {
     let accepted = || proxy.metric("bindproxy_connections_accepted_total", &[]);
     let before = accepted();
-    let mut clients: Vec<_> = passwords.iter().map(|_| proxy.endpoint().connect_from(GUESSER)).collect();
+    let mut clients: Vec<_> = passwords.iter().map(|_| proxy.endpoint().connect_from(ATTACKER)).collect();
     wait::until_true("the connections", PATIENCE, || accepted() >= before + clients.len() as f64);
     // A session that has not started yet would read its bind before the sessions that already wait for theirs.
     wait::until_true("the sessions to start", PATIENCE, || proxy.process().is_asleep());
@@ -37,12 +37,12 @@ fn the_correct_password_sent_last_of_600_concurrent_binds_does_not_log_in() {
     let proxy = start(&site.soft_lockout("").argument("--workers=2"));
     let dn = site.add_known_account("alice", &proxy.endpoint());
     let mut clients = send_at_once(&proxy, &dn, &guesses_and_the_right_password(599));
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0, "the owner, meanwhile");
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0, "the owner, meanwhile");
     for (number, client) in clients.iter_mut().enumerate() {
         assert_eq!(client.frame().code(), 49, "bind {number}");
     }
     assert_eq!(site.slapd.binds(&dn) - site.slapd.refused_binds(&dn), 2, "the owner's two logins");
-    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dn);
+    assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &dn);
 }
 
 #[test]
@@ -60,14 +60,14 @@ fn a_listener_in_shadow_mode_neither_waits_nor_blocks() {
     let mut clients = send_at_once(&proxy, &dn, &guesses_and_the_right_password(4));
     held.wait_for(1);
     // The only worker has seen all five binds when it has answered a later one.
-    assert_eq!(login_from(GUESSER, &front, &colleague, RIGHT), 0);
-    assert_eq!(login_from(GUESSER, &shadow, &dn, RIGHT), 0, "while the guesses are not counted");
+    assert_eq!(login_from(ATTACKER, &front, &colleague, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &shadow, &dn, RIGHT), 0, "while the guesses are not counted");
     assert_eq!(site.slapd.binds(&dn), 2, "the right password still waits at the other listener");
     held.release();
     let codes: Vec<u32> = clients.iter_mut().map(|client| client.frame().code()).collect();
     assert_eq!(codes, [49, 49, 49, 49, 0]);
 
     guess(&front, &dn, 4..GUESSES);
-    assert_stopped(&site.slapd, GUESSER, &front, &dn);
-    assert_eq!(login_from(GUESSER, &shadow, &dn, RIGHT), 0, "while the address is stopped");
+    assert_blocked(&site.slapd, ATTACKER, &front, &dn);
+    assert_eq!(login_from(ATTACKER, &shadow, &dn, RIGHT), 0, "while the address is stopped");
 }

@@ -2,7 +2,7 @@
 //! check passwords without any limit. So `spraying: Refuse` and `unresolvedNames: Refuse` do not apply to names that
 //! have logged in.
 
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, guess, login_from, start};
 use bindproxy_tests::ldap::{Endpoint, Frame};
 use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::request::{self, PASSWORD_POLICY};
@@ -14,11 +14,11 @@ const SPRAYED_GUESSES: usize = 40;
 
 /// Tries a password for ten invented names, which makes it a sprayed one, and then for `dn`. Returns the last answer.
 fn spray_and_try(front: &Endpoint, dn: &str, password: &str) -> Frame {
-    let mut guesser = front.connect_from(GUESSER);
+    let mut attacker = front.connect_from(ATTACKER);
     for number in 0..10 {
-        assert_eq!(guesser.bind(&Slapd::dn(&format!("invented-{number}")), password), 49);
+        assert_eq!(attacker.bind(&Slapd::dn(&format!("invented-{number}")), password), 49);
     }
-    guesser.ask_with(&request::bind(dn, password), &[request::control(PASSWORD_POLICY, false, None)])
+    attacker.ask_with(&request::bind(dn, password), &[request::control(PASSWORD_POLICY, false, None)])
 }
 
 /// Sprays wrong passwords and then the right one at an account that has logged in, and returns its DN.
@@ -53,7 +53,7 @@ fn sprayed_guesses_count_towards_the_limit_of_the_soft_lockout() {
     let proxy = start(&site.soft_lockout("").section("spraying", REFUSE));
     let dn = sprayed_passwords_do_not_log_in(&site, &proxy.endpoint());
     assert_eq!((site.slapd.failures(&dn), site.slapd.locked(&dn)), (2, false));
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
 }
 
 /// slapd reports the lockout whatever the password is. If only the correct password got that answer, the lockout would
@@ -86,12 +86,12 @@ fn guesses_at_an_unresolved_name_that_has_logged_in_eventually_reach_the_directo
     let front = proxy.endpoint();
     let dn = site.add_known_account("hidden", &front);
     proxy.reconfigure(&site.soft_lockout("unresolvedNames: Refuse"));
-    assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &front, &dn, RIGHT), 0);
 
     guess(&front, &dn, 0..20);
     assert_eq!((site.slapd.failures(&dn), site.slapd.locked(&dn)), (2, false), "the budget");
     guess(&front, &dn, 20..GUESSES);
-    assert_eq!(login_from(GUESSER, &front, &dn, RIGHT), 49, "the right password");
+    assert_eq!(login_from(ATTACKER, &front, &dn, RIGHT), 49, "the right password");
     assert!(site.slapd.locked(&dn), "as without the proxy");
 
     let nobody = Slapd::dn("nobody");

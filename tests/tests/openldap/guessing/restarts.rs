@@ -1,6 +1,6 @@
 //! The guess count and the block survive a restart with a state file, and a rotation of the hashing key.
 
-use bindproxy_tests::guessing::{GUESSER, GUESSES, OWNER, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::scratch::Scratch;
@@ -24,17 +24,17 @@ fn a_restart_with_a_state_file_gives_no_new_guesses() {
     let files = Scratch::new("state");
     let configuration = with_state_file(&site, &files);
     let proxy = start(&configuration);
-    let [counted, stopped] = ["counted", "stopped"].map(|user| site.add_known_account(user, &proxy.endpoint()));
+    let [counted, blocked] = ["counted", "stopped"].map(|user| site.add_known_account(user, &proxy.endpoint()));
     guess(&proxy.endpoint(), &counted, 0..15);
-    guess(&proxy.endpoint(), &stopped, 0..GUESSES);
+    guess(&proxy.endpoint(), &blocked, 0..GUESSES);
     stop(proxy);
 
     let proxy = start(&configuration);
     let front = proxy.endpoint();
     guess(&front, &counted, 15..30);
-    for dn in [&counted, &stopped] {
-        assert_stopped(&site.slapd, GUESSER, &front, dn);
-        assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "{dn}");
+    for dn in [&counted, &blocked] {
+        assert_blocked(&site.slapd, ATTACKER, &front, dn);
+        assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "{dn}");
     }
 }
 
@@ -46,24 +46,24 @@ fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
     let with_keys = |keys: String| site.soft_lockout("").section("cache", &keys);
     let proxy = start(&with_keys(format!("keyFile: {old}")));
     let front = proxy.endpoint();
-    let [counted, stopped, idle] = ["counted", "stopped", "idle"].map(|user| site.add_known_account(user, &front));
+    let [counted, blocked, idle] = ["counted", "stopped", "idle"].map(|user| site.add_known_account(user, &front));
     guess(&front, &counted, 0..15);
-    guess(&front, &stopped, 0..GUESSES);
+    guess(&front, &blocked, 0..GUESSES);
     guess(&front, &idle, 0..GUESSES);
     // The user's login makes the password known-good under the current key, so only the block can reject it.
-    let only_the_owner_logs_in = |dn: &str| {
-        assert_stopped(&site.slapd, GUESSER, &front, dn);
-        assert_eq!(login_from(OWNER, &front, dn, RIGHT), 0, "{dn}");
-        assert_stopped(&site.slapd, GUESSER, &front, dn);
+    let only_the_user_logs_in = |dn: &str| {
+        assert_blocked(&site.slapd, ATTACKER, &front, dn);
+        assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "{dn}");
+        assert_blocked(&site.slapd, ATTACKER, &front, dn);
     };
 
     proxy.reconfigure(&with_keys(format!("keyFile: {new}, previousKeyFile: {old}")));
     guess(&front, &counted, 15..30);
-    only_the_owner_logs_in(&counted);
-    only_the_owner_logs_in(&stopped);
+    only_the_user_logs_in(&counted);
+    only_the_user_logs_in(&blocked);
 
     proxy.reconfigure(&with_keys(format!("keyFile: {new}")));
-    for dn in [&counted, &stopped, &idle] {
-        only_the_owner_logs_in(dn);
+    for dn in [&counted, &blocked, &idle] {
+        only_the_user_logs_in(dn);
     }
 }

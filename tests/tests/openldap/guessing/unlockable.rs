@@ -4,7 +4,7 @@
 use std::net::Ipv4Addr;
 
 use bindproxy_tests::front;
-use bindproxy_tests::guessing::{GUESSER, GUESSES, RIGHT, Site, assert_stopped, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, assert_blocked, guess, login_from, start};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings};
@@ -13,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 pub(super) const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 1800";
 /// The maximum number of passwords that the proxy throttles: four until the directory would have locked, and half of
 /// the extra guesses.
-const HELD_BACK: usize = 24;
+const THROTTLED: usize = 24;
 /// How many of 100 guesses remain after the throttled ones and the two of the failure budget.
 const UNPROTECTED: f64 = 74.0;
 
@@ -37,16 +37,16 @@ pub(super) fn exempt(site: &Site, dn: &str, policy: &str) {
 
 /// Guesses from one address and then from many. Before and after each round, the service logs in from the attacker's
 /// address. Returns how many of the guesses did not reach the directory.
-fn guesses_do_not_stop(site: &Site, front: &Endpoint, name: &str, password: &str) -> usize {
+fn guesses_do_not_block(site: &Site, front: &Endpoint, name: &str, password: &str) -> usize {
     const EACH: u8 = 50;
-    assert_eq!(login_from(GUESSER, front, name, password), 0);
+    assert_eq!(login_from(ATTACKER, front, name, password), 0);
     let before = site.slapd.binds(name);
     guess(front, name, 0..EACH.into());
-    assert_eq!(login_from(GUESSER, front, name, password), 0, "after guesses from its own address");
+    assert_eq!(login_from(ATTACKER, front, name, password), 0, "after guesses from its own address");
     for host in 1..=EACH {
         assert_eq!(login_from(Ipv4Addr::new(127, 0, 1, host), front, name, &format!("from-{host}")), 49);
     }
-    assert_eq!(login_from(GUESSER, front, name, password), 0, "after guesses from many addresses");
+    assert_eq!(login_from(ATTACKER, front, name, password), 0, "after guesses from many addresses");
     let logins = 2;
     2 * usize::from(EACH) + logins - (site.slapd.binds(name) - before)
 }
@@ -55,7 +55,7 @@ fn guesses_do_not_stop(site: &Site, front: &Endpoint, name: &str, password: &str
 fn guesses_never_block_the_root_dn() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
-    assert_eq!(guesses_do_not_stop(&site, &proxy.endpoint(), ADMIN, ADMIN_PASSWORD), HELD_BACK);
+    assert_eq!(guesses_do_not_block(&site, &proxy.endpoint(), ADMIN, ADMIN_PASSWORD), THROTTLED);
     let unprotected = proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", "unresolved_name")]);
     assert!(unprotected >= UNPROTECTED, "{unprotected}");
 }
@@ -64,12 +64,12 @@ fn guesses_never_block_the_root_dn() {
 fn guesses_never_block_an_exempt_account() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
-    let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, HELD_BACK, UNPROTECTED)];
-    for (user, configuration, held_back, unprotected) in cases {
+    let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, THROTTLED, UNPROTECTED)];
+    for (user, configuration, throttled, unprotected) in cases {
         let dn = site.add_account(user);
         exempt(&site, &dn, &policy);
         let proxy = start(&configuration);
-        assert_eq!(guesses_do_not_stop(&site, &proxy.endpoint(), &dn, RIGHT), held_back, "{user}");
+        assert_eq!(guesses_do_not_block(&site, &proxy.endpoint(), &dn, RIGHT), throttled, "{user}");
         let reason = [("reason", "too_many_guesses")];
         assert_eq!(proxy.metric("bindproxy_unprotected_attempts_total", &reason), unprotected, "{user}");
     }
@@ -83,7 +83,7 @@ fn an_exempt_account_has_the_failure_budget_of_the_configured_policy() {
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));
-    assert_eq!(login_from(GUESSER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &proxy.endpoint(), &dn, RIGHT), 0);
     guess(&proxy.endpoint(), &dn, 0..20);
     assert_eq!(site.slapd.refused_binds(&dn), 2);
 }
@@ -97,12 +97,12 @@ fn exempting_an_account_ends_its_block() {
         let front = proxy.endpoint();
         let dn = site.add_known_account(user, &front);
         guess(&front, &dn, 0..GUESSES);
-        assert_stopped(&site.slapd, GUESSER, &front, &dn);
+        assert_blocked(&site.slapd, ATTACKER, &front, &dn);
         exempt(&site, &dn, &policy);
         (front, dn)
     });
     for (front, dn) in accounts {
-        wait::until_true(&format!("a login of {dn}"), PATIENCE, || login_from(GUESSER, &front, &dn, RIGHT) == 0);
+        wait::until_true(&format!("a login of {dn}"), PATIENCE, || login_from(ATTACKER, &front, &dn, RIGHT) == 0);
     }
 }
 
@@ -114,5 +114,5 @@ fn a_default_policy_that_never_locks_keeps_the_guess_limit_of_the_configured_pol
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));
     let dn = site.add_known_account("alice", &proxy.endpoint());
     guess(&proxy.endpoint(), &dn, 0..GUESSES);
-    assert_stopped(&site.slapd, GUESSER, &proxy.endpoint(), &dn);
+    assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &dn);
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use std::thread::sleep;
 use std::time::Duration;
 
-use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, USER, guess, login_from, start};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::opendj::OpenDj;
 use bindproxy_tests::request::{self, Change};
@@ -33,7 +33,7 @@ static SITE: LazyLock<Site<'_>> = LazyLock::new(|| Site::new(&CLOSED, "reader"))
 /// The attempts span several of the short TTLs.
 fn let_phone_try(front: &Endpoint, dn: &str, password: &str) {
     for _ in 0..12 {
-        assert_eq!(login_from(GUESSER, front, dn, password), 49);
+        assert_eq!(login_from(ATTACKER, front, dn, password), 49);
         sleep(Duration::from_millis(600));
     }
 }
@@ -62,7 +62,7 @@ fn an_old_password_costs_one_failure_also_while_the_account_is_disabled() {
         settle();
         let_phone_try(front, &dn, RIGHT);
         CLOSED.replace(&dn, &[(DISABLED, "false")]);
-        (CLOSED.failures(&dn), login_from(OWNER, front, &dn, "new"))
+        (CLOSED.failures(&dn), login_from(USER, front, &dn, "new"))
     };
     for is_disabled in ["false", "true"] {
         assert_eq!(play(&CLOSED.endpoint(), &format!("phone-{is_disabled}"), is_disabled), (5, 49));
@@ -78,21 +78,21 @@ fn an_old_password_costs_one_failure_also_while_the_account_is_disabled() {
 fn a_thousand_guesses_lock_no_account_and_are_blocked() {
     let direct = CLOSED.add_user("guessed-directly", RIGHT, &[]);
     guess(&CLOSED.endpoint(), &direct, 0..1_000);
-    assert_eq!(login_from(OWNER, &CLOSED.endpoint(), &direct, RIGHT), 49);
+    assert_eq!(login_from(USER, &CLOSED.endpoint(), &direct, RIGHT), 49);
 
     let proxy = SITE.start();
     let front = proxy.endpoint();
     let dn = SITE.add_known_account("guessed", &front);
-    let is_stopped_by = |count: &usize| {
+    let is_blocked_by = |count: &usize| {
         guess(&front, &dn, count - 1..*count);
         reading::ask(&proxy, &dn).1["stop"].is_object()
     };
-    let checked = (1..100).find(is_stopped_by).expect("a stop");
+    let checked = (1..100).find(is_blocked_by).expect("a stop");
     guess(&front, &dn, checked..1_000);
     println!("stopped after {checked} guesses, with {} failures", CLOSED.failures(&dn));
     assert!((20..=27).contains(&checked), "{checked}");
     assert_eq!((CLOSED.failures(&dn), CLOSED.locked(&dn)), (2, false));
-    assert_eq!([GUESSER, OWNER].map(|source| login_from(source, &front, &dn, RIGHT)), [49, 0]);
+    assert_eq!([ATTACKER, USER].map(|source| login_from(source, &front, &dn, RIGHT)), [49, 0]);
 }
 
 #[test]
@@ -101,10 +101,10 @@ fn a_password_that_was_tried_before_it_was_set_works() {
     let proxy = SITE.start();
     for (user, front) in [("early-directly", CLOSED.endpoint()), ("early", proxy.endpoint())] {
         let dn = SITE.add_known_account(user, &front);
-        assert_eq!([(); 3].map(|()| login_from(OWNER, &front, &dn, "new")), [49; 3]);
+        assert_eq!([(); 3].map(|()| login_from(USER, &front, &dn, "new")), [49; 3]);
         CLOSED.replace(&dn, &[("userPassword", "new")]);
         settle();
-        assert_eq!(login_from(OWNER, &front, &dn, "new"), 0, "{user}");
+        assert_eq!(login_from(USER, &front, &dn, "new"), 0, "{user}");
     }
 }
 
@@ -118,7 +118,7 @@ fn the_user_can_log_in_after_an_unlock_whatever_was_tried_during_the_lockout() {
         let dn = SITE.add_known_account(&user, front);
         guess(&CLOSED.endpoint(), &dn, 0..5);
         for password in [RIGHT, RIGHT, "typo", "old", RIGHT, "old", RIGHT, RIGHT] {
-            assert_eq!(login_from(OWNER, front, &dn, password), 49);
+            assert_eq!(login_from(USER, front, &dn, password), 49);
         }
         assert_eq!(reading::explain(&proxy, &user)["account"]["locked"], true);
         if number == 1 {
@@ -132,7 +132,7 @@ fn the_user_can_log_in_after_an_unlock_whatever_was_tried_during_the_lockout() {
         }
         assert_eq!(CLOSED.failures(&dn), 0);
         settle();
-        assert_eq!(login_from(OWNER, front, &dn, RIGHT), 0, "{user}");
+        assert_eq!(login_from(USER, front, &dn, RIGHT), 0, "{user}");
     }
 }
 
@@ -141,15 +141,15 @@ fn the_user_can_log_in_after_an_unlock_whatever_was_tried_during_the_lockout() {
 fn a_disabled_or_expired_account_is_explained_and_works_once_it_is_fixed() {
     let proxy = SITE.start();
     let front = proxy.endpoint();
-    for (field, attribute, barred, mended) in
+    for (field, attribute, locked_or_disabled, mended) in
         [("disabled", DISABLED, "true", "false"), ("accountExpired", EXPIRES, "20200101000000Z", "209901010000+0100")]
     {
         let dn = SITE.add_known_account(field, &front);
-        for (value, code) in [(barred, 49), (mended, 0)] {
+        for (value, code) in [(locked_or_disabled, 49), (mended, 0)] {
             CLOSED.replace(&dn, &[(attribute, value)]);
             settle();
-            assert_eq!([(); 8].map(|()| login_from(OWNER, &front, &dn, RIGHT)), [code; 8], "{field}");
-            assert_eq!(login_from(OWNER, &CLOSED.endpoint(), &dn, RIGHT), code);
+            assert_eq!([(); 8].map(|()| login_from(USER, &front, &dn, RIGHT)), [code; 8], "{field}");
+            assert_eq!(login_from(USER, &CLOSED.endpoint(), &dn, RIGHT), code);
             let explained = reading::explain(&proxy, field);
             assert_eq!(explained["account"][field] == true, code == 49, "{explained}");
             println!("{}", run(&proxy, &["explain", field]));

@@ -12,11 +12,11 @@ use super::site::settle;
 #[ignore = "needs OpenDJ: make directories"]
 fn init_followed_by_run_protects_accounts() {
     let server = OpenDj::start();
-    let reader = server.add_user("reader", "reader-password", &[]);
+    let service_account = server.add_user("reader", "reader-password", &[]);
     let alice = server.add_user("alice", "right", &[]);
     let init = Init::default();
     let cleartext = vec![server.endpoint().url(), "--insecure-allow-cleartext".to_owned()];
-    let report = init.succeed(&[cleartext, init.account(&reader, "reader-password")].concat());
+    let report = init.succeed(&[cleartext, init.account(&service_account, "reader-password")].concat());
     assert!(report.contains("OpenDJ") && report.contains("not yet readable"), "{report}");
     server.add_aci(report.lines().find_map(|line| line.split_once(" aci: ")).expect(&report).1);
 

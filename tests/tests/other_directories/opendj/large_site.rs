@@ -22,7 +22,7 @@ fn the_printed_fix_lifts_the_limits_on_searches() {
         assert!(output.contains(&format!("`{attribute}: {value}`")), "{output}");
     }
 
-    server.replace(&site.reader, &remedy);
+    server.replace(&site.service_account, &remedy);
     guess(&server.endpoint(), &dn, 0..5);
     let proxy = site.start();
     let (status, output) = reading::check(&proxy);

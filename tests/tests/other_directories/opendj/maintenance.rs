@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bindproxy_tests::cluster::Cluster;
-use bindproxy_tests::guessing::{self, OWNER, RIGHT, guess, login_from};
+use bindproxy_tests::guessing::{self, RIGHT, USER, guess, login_from};
 use bindproxy_tests::opendj::{OpenDj, SUFFIX};
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
 use bindproxy_tests::reading;
@@ -36,7 +36,7 @@ fn guesses_lock_no_account_after_the_backend_of_the_only_server_was_offline() {
     wait::until_true("a read", A_MINUTE, || is_read(&proxy, &dn));
     guess(&proxy.endpoint(), &dn, 0..60);
     assert!(!SERVER.locked(&dn));
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
 }
 
 #[test]
@@ -46,10 +46,10 @@ fn an_incorrect_service_account_password_fails_once() {
     site.files.write("password", "mistyped");
     let proxy = site.start();
     for _ in 0..12 {
-        assert!(!is_read(&proxy, &site.reader));
+        assert!(!is_read(&proxy, &site.service_account));
         sleep(Duration::from_secs(1));
     }
-    assert_eq!(SERVER.failures(&site.reader), 1);
+    assert_eq!(SERVER.failures(&site.service_account), 1);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn an_incorrect_service_account_password_fails_once() {
 fn with_two_servers_and_three_members_every_user_can_log_in_within_a_minute() {
     let servers = std::thread::scope(|scope| [(); 2].map(|()| scope.spawn(OpenDj::start)).map(|it| it.join().unwrap()));
     let site = Site::new(&servers[0], "reader");
-    let owners: Vec<_> = (0..12).map(|number| servers[0].add_user(&format!("owner{number}"), RIGHT, &[])).collect();
+    let users: Vec<_> = (0..12).map(|number| servers[0].add_user(&format!("owner{number}"), RIGHT, &[])).collect();
     servers[0].replicate_with(&servers[1]);
     let cluster = Cluster::new(site.files.path(), "opendj", 3);
     let password = site.files.join("password");
@@ -65,17 +65,20 @@ fn with_two_servers_and_three_members_every_user_can_log_in_within_a_minute() {
         .upstream("one", &servers[0].endpoint(), "")
         .upstream("two", &servers[1].endpoint(), "")
         .section("upstreamPolicy", PATIENT)
-        .section("directory", &format!("bindDN: '{}', passwordFile: {password:?}, baseDNs: ['{SUFFIX}']", site.reader))
+        .section(
+            "directory",
+            &format!("bindDN: '{}', passwordFile: {password:?}, baseDNs: ['{SUFFIX}']", site.service_account),
+        )
         .section("softLockout", "")
         .section("lockoutPolicy", WRITTEN_POLICY);
     let configurations = [0, 1, 2].map(|number| common.clone().member(&cluster.member(number), ""));
     let members = std::thread::scope(|scope| {
         configurations.each_ref().map(|it| scope.spawn(|| guessing::start(it))).map(|it| it.join().unwrap())
     });
-    wait::until_true("the reads", PATIENCE, || members.iter().all(|member| is_read(member, &owners[0])));
+    wait::until_true("the reads", PATIENCE, || members.iter().all(|member| is_read(member, &users[0])));
     settle();
     let is_in =
-        |number: usize| members[number % 3].endpoint().connect_from(OWNER).try_bind(&owners[number], RIGHT) == Some(0);
+        |number: usize| members[number % 3].endpoint().connect_from(USER).try_bind(&users[number], RIGHT) == Some(0);
     // The proxies know the passwords of half of the users.
     assert!((0..6).all(is_in));
 
@@ -98,11 +101,11 @@ fn with_two_servers_and_three_members_every_user_can_log_in_within_a_minute() {
     }
     online.report("every owner was in");
     for round in 0..60 {
-        for dn in &owners {
+        for dn in &users {
             guess(&members[round % 3].endpoint(), dn, round..round + 1);
         }
     }
     settle();
-    assert!(owners.iter().all(|dn| servers.iter().all(|server| !server.locked(dn))));
+    assert!(users.iter().all(|dn| servers.iter().all(|server| !server.locked(dn))));
     assert!((0..12).all(is_in));
 }

@@ -5,7 +5,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use bindproxy_tests::guessing::{GUESSER, OWNER, RIGHT, guess, login_from, start};
+use bindproxy_tests::guessing::{ATTACKER, RIGHT, USER, guess, login_from, start};
 use bindproxy_tests::opendj::DEFAULT_POLICY;
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::{front, reading, request};
@@ -55,7 +55,7 @@ fn a_policy_in_the_servers_configuration_is_reported_until_it_can_be_read() {
     assert!(status == Some(1) && output.contains("coversHidden") && output.contains("config-read"), "{output}");
     assert!(!says_safe(&proxy));
 
-    SERVER.replace(&site.reader, &[("ds-privilege-name", "config-read")]);
+    SERVER.replace(&site.service_account, &[("ds-privilege-name", "config-read")]);
     let proxy = start(&site.directory_alone().section("softLockout", ""));
     guess(&proxy.endpoint(), &dn, 0..20);
     assert!(says_safe(&proxy) && !SERVER.locked(&dn));
@@ -76,10 +76,10 @@ fn an_expired_password_is_explained() {
     ];
     let dn = SERVER.add_user("short-lived", RIGHT, &[(ASSIGNED, &SERVER.add_policy("Brief", &settings))]);
     settle();
-    assert_eq!([SERVER.endpoint(), proxy.endpoint()].map(|front| login_from(OWNER, &front, &dn, RIGHT)), [49; 2]);
+    assert_eq!([SERVER.endpoint(), proxy.endpoint()].map(|front| login_from(USER, &front, &dn, RIGHT)), [49; 2]);
     assert_eq!(reading::explain(&proxy, &dn)["account"]["passwordExpired"], true);
     SERVER.replace(&dn, &[(ASSIGNED, DEFAULT_POLICY)]);
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
 }
 
 /// The server passes the binds on to another account of its own.
@@ -104,13 +104,13 @@ fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
     let (status, output) = reading::check(&proxy);
     assert_eq!(status, Some(1), "{output}");
     assert!(output.contains("guesses can lock it at the other directory") && !output.contains("aci:"), "{output}");
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
     for round in 0..4 {
         guess(&proxy.endpoint(), &dn, round * 3..round * 3 + 3);
         settle();
     }
     assert_eq!(SERVER.failures(&behind), 2);
-    assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
     delete(&dn);
 }
 
@@ -122,12 +122,12 @@ fn fast_guesses_do_not_block_the_application_of_an_exempt_account() {
     let policy = format!("{WRITTEN_POLICY}, coversHidden: true");
     let proxy = start(&site.directory_alone().section("softLockout", "").section("lockoutPolicy", &policy));
     settle();
-    assert_eq!(login_from(GUESSER, &proxy.endpoint(), &dn, RIGHT), 0);
+    assert_eq!(login_from(ATTACKER, &proxy.endpoint(), &dn, RIGHT), 0);
     for number in 0..60 {
         guess(&proxy.endpoint(), &dn, number..number + 1);
         sleep(Duration::from_millis(200));
     }
-    assert_eq!([SERVER.endpoint(), proxy.endpoint()].map(|front| login_from(GUESSER, &front, &dn, RIGHT)), [0; 2]);
+    assert_eq!([SERVER.endpoint(), proxy.endpoint()].map(|front| login_from(ATTACKER, &front, &dn, RIGHT)), [0; 2]);
     delete(&dn);
 }
 
@@ -135,7 +135,7 @@ fn fast_guesses_do_not_block_the_application_of_an_exempt_account() {
 #[ignore = "needs a server that `make directories` installs"]
 fn an_idle_account_lockout_is_explained_although_no_attribute_shows_it() {
     let site = Site::new(&SERVER, "reader-of-idle-locks");
-    SERVER.replace(&site.reader, &[("ds-privilege-name", "config-read")]);
+    SERVER.replace(&site.service_account, &[("ds-privilege-name", "config-read")]);
     let settings = [
         ("ds-cfg-idle-lockout-interval", "2 s"),
         ("ds-cfg-last-login-time-attribute", "ds-pwp-last-login-time"),
@@ -147,12 +147,12 @@ fn an_idle_account_lockout_is_explained_although_no_attribute_shows_it() {
     for (number, (proxy, reason, advice)) in [read, answered].iter().enumerate() {
         let dn = SERVER.add_user(&format!("idle{number}"), RIGHT, &[(ASSIGNED, &policy)]);
         settle();
-        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 49);
+        assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 49);
         let (_, explained) = reading::ask(proxy, &dn);
         assert!(explained["sentence"].to_string().contains(reason), "{explained}");
         assert!(explained["nextSteps"].to_string().contains(advice), "{explained}");
         SERVER.replace(&dn, &[("ds-pwp-last-login-time", "20990101000000Z")]);
-        assert_eq!(login_from(OWNER, &proxy.endpoint(), &dn, RIGHT), 0);
+        assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
         assert!(!reading::ask(proxy, &dn).1["sentence"].to_string().contains(reason));
         delete(&dn);
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bindproxy_tests::front::{Front, Request, Script, Server};
-use bindproxy_tests::guessing::{OWNER, RIGHT, guess, login_from};
+use bindproxy_tests::guessing::{RIGHT, USER, guess, login_from};
 use bindproxy_tests::opendj::OpenDj;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
@@ -78,6 +78,6 @@ fn the_attempts_of_an_account_go_to_one_server_and_an_unlock_at_either_works() {
         assert!(server.locked(&dn));
         server.unlock(&dn);
         settle();
-        assert_eq!(login_from(OWNER, &front, &dn, RIGHT), 0, "{dn}");
+        assert_eq!(login_from(USER, &front, &dn, RIGHT), 0, "{dn}");
     }
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use bindproxy_tests::guessing::{self, OWNER, RIGHT, login_from};
+use bindproxy_tests::guessing::{self, RIGHT, USER, login_from};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::opendj::OpenDj;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy, binary};
@@ -21,20 +21,20 @@ pub fn settle() {
 
 pub struct Site<'s> {
     pub server: &'s OpenDj,
-    pub reader: String,
+    pub service_account: String,
     pub files: Scratch,
 }
 
 impl<'s> Site<'s> {
-    pub fn without_aci(server: &'s OpenDj, reader: &str) -> Self {
+    pub fn without_aci(server: &'s OpenDj, service_account: &str) -> Self {
         let files = Scratch::new("opendj-reader");
         files.write("password", "reader-password");
-        Self { server, reader: server.add_user(reader, "reader-password", &[]), files }
+        Self { server, service_account: server.add_user(service_account, "reader-password", &[]), files }
     }
 
     /// Adds exactly the ACI that `check --connect` prints.
-    pub fn new(server: &'s OpenDj, reader: &str) -> Self {
-        let site = Self::without_aci(server, reader);
+    pub fn new(server: &'s OpenDj, service_account: &str) -> Self {
+        let site = Self::without_aci(server, service_account);
         let (status, output) = reading::check(&site.start());
         assert_eq!(status, Some(1), "{output}");
         server.add_aci(output.lines().find_map(|line| line.split_once(" aci: ")).expect(&output).1);
@@ -43,7 +43,8 @@ impl<'s> Site<'s> {
 
     /// Adds `directory` to a configuration that has its upstreams.
     pub fn reading(&self, upstreams: Configuration) -> Configuration {
-        let fields = format!("bindDN: '{}', passwordFile: {}", self.reader, self.files.join("password").display());
+        let fields =
+            format!("bindDN: '{}', passwordFile: {}", self.service_account, self.files.join("password").display());
         upstreams.section("directory", &fields)
     }
 
@@ -63,7 +64,7 @@ impl<'s> Site<'s> {
     pub fn add_known_account(&self, user: &str, front: &Endpoint) -> String {
         let dn = self.server.add_user(user, RIGHT, &[]);
         settle();
-        assert_eq!(login_from(OWNER, front, &dn, RIGHT), 0, "{dn}");
+        assert_eq!(login_from(USER, front, &dn, RIGHT), 0, "{dn}");
         dn
     }
 }

@@ -25,11 +25,11 @@ fn add_account_with_old_counter(site: &Site, user: &str, place: usize) -> String
 /// Asks `explain`, and checks its answer by a login. Returns whether the password is throttled, and the sentence.
 fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
     let (_, explained) = ask(proxy, dn);
-    let (is_held_back, before) = (explained["finding"] == "heldBack", site.domain.binds(dn));
-    assert_eq!(explained["next"].as_str().unwrap().contains("a throttled password"), is_held_back, "{explained}");
-    assert_eq!(login(&proxy.endpoint(), dn, RIGHT), if is_held_back { 49 } else { 0 }, "{explained}");
-    assert_eq!(site.domain.binds(dn) == before, is_held_back);
-    (is_held_back, explained["sentence"].as_str().unwrap().to_owned())
+    let (is_throttled, before) = (explained["finding"] == "heldBack", site.domain.binds(dn));
+    assert_eq!(explained["next"].as_str().unwrap().contains("a throttled password"), is_throttled, "{explained}");
+    assert_eq!(login(&proxy.endpoint(), dn, RIGHT), if is_throttled { 49 } else { 0 }, "{explained}");
+    assert_eq!(site.domain.binds(dn) == before, is_throttled);
+    (is_throttled, explained["sentence"].as_str().unwrap().to_owned())
 }
 
 #[test]
@@ -39,8 +39,8 @@ fn the_old_failure_count_of_a_spare_controller_throttles_nothing() {
         [site.start(site.by_guide(), ""), site.start(site.by_example("weight: 100"), "strategy: LeastConnections")];
     for (number, proxy) in proxies.iter().enumerate() {
         let dn = add_account_with_old_counter(&site, &format!("spare-{number}"), 1);
-        let (is_held_back, sentence) = explain_and_log_in(&site, proxy, &dn);
-        assert!(!is_held_back && !sentence.contains(NOT_SEEN), "{sentence}");
+        let (is_throttled, sentence) = explain_and_log_in(&site, proxy, &dn);
+        assert!(!is_throttled && !sentence.contains(NOT_SEEN), "{sentence}");
         let (_, explained) = ask(proxy, &dn);
         assert!(explained["canLogIn"] == true && !explained.to_string().contains("\"heldBack\":\""), "{explained}");
 
@@ -54,9 +54,9 @@ fn the_failure_count_of_a_preferred_controller_decides_not_that_of_the_pdc_emula
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "priority: 1"), (1, "")]), "");
     assert!(explain_and_log_in(&site, &proxy, &add_account_with_old_counter(&site, "preferred", 1)).0);
-    let (is_held_back, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("unseen", 2, 4));
+    let (is_throttled, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("unseen", 2, 4));
     assert!(
-        !is_held_back && sentence.ends_with("the directory counts 4 failures, and bindproxy knows of none."),
+        !is_throttled && sentence.ends_with("the directory counts 4 failures, and bindproxy knows of none."),
         "{sentence}"
     );
 }
@@ -75,8 +75,8 @@ fn without_the_pdc_emulator_explain_uses_each_accounts_spare_and_says_what_it_ca
     }
 
     let proxy = site.start(site.hosts(&[(1, "")]), "");
-    let (is_held_back, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("not-listed", 2, 4));
-    assert!(!is_held_back && sentence.contains(NOT_SEEN), "{sentence}");
+    let (is_throttled, sentence) = explain_and_log_in(&site, &proxy, &site.add_failed_account("not-listed", 2, 4));
+    assert!(!is_throttled && sentence.contains(NOT_SEEN), "{sentence}");
 }
 
 #[test]

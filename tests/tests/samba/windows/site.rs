@@ -26,7 +26,7 @@ pub(super) struct Site {
     pub(super) links: [Forwarder; 3],
     names: Names,
     resolv_conf: PathBuf,
-    reader_password: PathBuf,
+    service_account_password: PathBuf,
     _scratch: Scratch,
 }
 
@@ -56,7 +56,7 @@ impl Site {
             domain,
             names: Names::start(address),
             resolv_conf: scratch.write("resolv.conf", format!("nameserver {address}\n")),
-            reader_password: scratch.write("directory.password", ADMINISTRATOR_PASSWORD),
+            service_account_password: scratch.write("directory.password", ADMINISTRATOR_PASSWORD),
             _scratch: scratch,
         };
         site.names.set_services("_ldap._tcp.dc._msdcs.corp.example", [0, 1, 2].map(|place| site.record(place)).into());
@@ -105,8 +105,9 @@ impl Site {
 
     /// Adds the service account and the name server.
     pub(super) fn reading(&self, upstreams: Configuration) -> Configuration {
-        let reader = format!("bindDN: '{ADMINISTRATOR}', passwordFile: {}", self.reader_password.display());
-        upstreams.resolv_conf(&self.resolv_conf).section("directory", &reader)
+        let service_account =
+            format!("bindDN: '{ADMINISTRATOR}', passwordFile: {}", self.service_account_password.display());
+        upstreams.resolv_conf(&self.resolv_conf).section("directory", &service_account)
     }
 
     /// Also adds the soft lockout. `policy` are further fields of `upstreamPolicy`.

@@ -6,7 +6,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::samba::{ADMINISTRATOR, ADMINISTRATOR_PASSWORD, DOMAIN, Samba, unicode_password};
 
-use super::{Counter, Directory, READER_PASSWORD};
+use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD};
 use crate::setup::{HOUR, Kind, Policy, Rights};
 
 const RIGHTS: [Rights; 2] = [Rights::Full, Rights::NoPolicy];
@@ -33,7 +33,7 @@ pub(crate) fn three_controllers() -> &'static Controllers {
 
 fn start(former_password_minutes: u32) -> Samba {
     let samba = Samba::start_quiet(former_password_minutes);
-    let [full, _] = RIGHTS.map(|rights| samba.add_user(&rights.reader(), READER_PASSWORD));
+    let [full, _] = RIGHTS.map(|rights| samba.add_user(&rights.service_account(), SERVICE_ACCOUNT_PASSWORD));
     // Only administrators read an account's own policy.
     samba.modify(&Samba::dn("Domain Admins"), &[(Change::Add, "member", &[full.as_bytes()])]);
     samba

@@ -5,7 +5,7 @@ use bindproxy_tests::front::{self, Entry};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request::{self, Change};
 
-use super::{Counter, Directory, READER_PASSWORD};
+use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD};
 use crate::setup::{HOUR, Kind, Policy, Rights};
 
 const SUFFIX: &str = "dc=example,dc=org";
@@ -26,7 +26,7 @@ fn start() -> DirectoryServer389 {
     server.turn_access_log_off();
     front::replace(&mut server.admin(), "cn=config", &[("nsslapd-pwpolicy-local", "on")]);
     for rights in Rights::ALL {
-        let reader = server.add_user(&rights.reader(), READER_PASSWORD);
+        let service_account = server.add_user(&rights.service_account(), SERVICE_ACCOUNT_PASSWORD);
         for (base, attributes, unless) in [
             (SUFFIX, ACCOUNT, None),
             (SUFFIX, COUNTER, Some(Rights::NoCounter)),
@@ -35,7 +35,7 @@ fn start() -> DirectoryServer389 {
             ("cn=config", &format!("objectClass || {POLICY}"), Some(Rights::NoPolicy)),
         ] {
             let rule = format!(
-                r#"(targetattr="{attributes}")(version 3.0; acl "read"; allow (read,search,compare) userdn="ldap:///{reader}";)"#
+                r#"(targetattr="{attributes}")(version 3.0; acl "read"; allow (read,search,compare) userdn="ldap:///{service_account}";)"#
             );
             if unless != Some(rights) {
                 server.modify(base, &[(Change::Add, "aci", &[rule.as_bytes()])]);

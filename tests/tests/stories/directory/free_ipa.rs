@@ -6,21 +6,21 @@ use bindproxy_tests::free_ipa::{FreeIpa, GLOBAL_POLICY, LOGIN_ATTRIBUTES, POLICY
 use bindproxy_tests::front::{self, Entry};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 
-use super::{Counter, Directory, READER_PASSWORD, spellings};
+use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD, spellings};
 use crate::setup::{HOUR, Kind, Policy, Rights};
 
 /// Every account may read the time of a change.
 const RIGHTS: [Rights; 3] = [Rights::Full, Rights::NoPolicy, Rights::NoCounter];
 
 pub(crate) fn shared() -> &'static FreeIpa {
-    static READERS: Once = Once::new();
+    static SERVICE_ACCOUNTS: Once = Once::new();
     let ipa = FreeIpa::shared();
-    READERS.call_once(|| {
+    SERVICE_ACCOUNTS.call_once(|| {
         for rights in RIGHTS {
-            let reader = ipa.add_user(&rights.reader(), READER_PASSWORD);
+            let service_account = ipa.add_user(&rights.service_account(), SERVICE_ACCOUNT_PASSWORD);
             for (attributes, unless) in [(LOGIN_ATTRIBUTES, Rights::NoCounter), (POLICY_ATTRIBUTES, Rights::NoPolicy)] {
                 if rights != unless {
-                    ipa.permit(&reader, attributes);
+                    ipa.permit(&service_account, attributes);
                 }
             }
         }

@@ -11,7 +11,7 @@ use bindproxy_tests::request;
 
 use crate::setup::{Kind, Policy, Rights};
 
-pub(crate) const READER_PASSWORD: &str = "reader-password";
+pub(crate) const SERVICE_ACCOUNT_PASSWORD: &str = "reader-password";
 
 /// What the directory shows of an account, without regard to the time that has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

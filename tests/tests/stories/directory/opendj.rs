@@ -5,16 +5,16 @@ use bindproxy_tests::front::{self, Entry};
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::opendj::{DEFAULT_POLICY, MANAGER, MANAGER_PASSWORD, OpenDj};
 
-use super::{Counter, Directory, READER_PASSWORD};
+use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD};
 use crate::setup::{Kind, Policy, Rights};
 
 pub(crate) static SHARED: LazyLock<OpenDj> = LazyLock::new(|| {
     let server = OpenDj::start();
     for rights in Rights::ALL {
-        let reader = server.add_user(&rights.reader(), READER_PASSWORD, &[]);
-        server.add_aci(&grant::rule(account::Kind::OpenDj, &grant::Grantee::usual(&reader)));
+        let service_account = server.add_user(&rights.service_account(), SERVICE_ACCOUNT_PASSWORD, &[]);
+        server.add_aci(&grant::rule(account::Kind::OpenDj, &grant::Grantee::usual(&service_account)));
         if rights != Rights::NoPolicy {
-            server.replace(&reader, &[("ds-privilege-name", "config-read")]);
+            server.replace(&service_account, &[("ds-privilege-name", "config-read")]);
         }
         let hidden = match rights {
             Rights::Full => continue,
@@ -23,7 +23,7 @@ pub(crate) static SHARED: LazyLock<OpenDj> = LazyLock::new(|| {
             Rights::NoChange => "pwdChangedTime",
         };
         server.add_aci(&format!(
-            r#"(targetattr="{hidden}")(version 3.0; acl "hide"; deny (read,search,compare) userdn="ldap:///{reader}";)"#
+            r#"(targetattr="{hidden}")(version 3.0; acl "hide"; deny (read,search,compare) userdn="ldap:///{service_account}";)"#
         ));
     }
     server

@@ -5,7 +5,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 
-use super::{Counter, Directory, READER_PASSWORD};
+use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD};
 use crate::setup::{Kind, Policy, Rights};
 
 pub(crate) fn shared() -> &'static Slapd {
@@ -21,8 +21,9 @@ pub(crate) fn behind() -> &'static Slapd {
 
 /// Starts a slapd with the service accounts.
 pub(crate) fn start(settings: Settings) -> Slapd {
-    let hide =
-        |what: &str, rights: Rights| format!("to {what} by dn.exact={} none by * break", Slapd::dn(&rights.reader()));
+    let hide = |what: &str, rights: Rights| {
+        format!("to {what} by dn.exact={} none by * break", Slapd::dn(&rights.service_account()))
+    };
     let access = vec![
         hide(&format!("dn.subtree=ou=policies,{SUFFIX}"), Rights::NoPolicy),
         hide("attrs=pwdFailureTime", Rights::NoCounter),
@@ -33,7 +34,7 @@ pub(crate) fn start(settings: Settings) -> Slapd {
     let global = "database config\naccess to * by dn.regex=^uid=reader-nopolicy, none by users read";
     let slapd = Slapd::start(&Settings { access, global, ..settings });
     front::replace(&mut slapd.admin(), &policy_dn("default"), &[("pwdMustChange", "FALSE")]);
-    Rights::ALL.iter().for_each(|rights| drop(slapd.add_user(&rights.reader(), READER_PASSWORD)));
+    Rights::ALL.iter().for_each(|rights| drop(slapd.add_user(&rights.service_account(), SERVICE_ACCOUNT_PASSWORD)));
     slapd
 }
 

@@ -11,7 +11,7 @@ use crate::setup::{Rights, Setup};
 /// This many different passwords from one client are guesses, whatever else it sends.
 const MANY: usize = 12;
 /// With fewer different passwords than this, the guess limit blocks no source.
-const STOPS_FROM: usize = 20;
+const BLOCKS_FROM: usize = 20;
 
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about one bind")]
@@ -88,7 +88,7 @@ impl Truth {
     }
 
     /// Returns true if there were no more than two typos, one right password, and one device with an old password.
-    fn is_only_the_owner(&self) -> bool {
+    fn is_only_the_user(&self) -> bool {
         let wrong = passwords(self.refused().filter(|bind| !bind.was_right));
         let right = passwords(self.refused().filter(|bind| !wrong.contains(bind.password.as_str())));
         let is_from_device = |password: &&str| {
@@ -116,7 +116,7 @@ impl Truth {
 
         let says_guesses =
             finding == "guesses" || (finding == "heldBack" && steps.contains("notify your security team"));
-        check(says_guesses && self.is_only_the_owner(), "the owner is called a guesser");
+        check(says_guesses && self.is_only_the_user(), "the owner is called a guesser");
         check(matches!(finding, "nothingWrong" | "oldPassword") && self.has_many_guesses(), "guesses go unnoticed");
         let has_come_again = |one: &Bind| self.refused().filter(|bind| bind.password == one.password).count() > 1;
         let has_old_password =
@@ -149,19 +149,19 @@ impl Truth {
         check(number(&total["lockoutsPrevented"]) > most, "too many lockouts are counted as prevented");
         let binds = |device: &Value| number(&device["suppressed"]) + number(&device["forwarded"]);
         check(devices.iter().any(|device| number(&device["passwords"]) > binds(device)), "more passwords than binds");
-        let has_guesser = devices.iter().any(|device| number(&device["passwords"]) > 4);
-        check(self.has_many_guesses() && !has_guesser, "the list of devices lacks the guesser");
+        let has_attacker = devices.iter().any(|device| number(&device["passwords"]) > 4);
+        check(self.has_many_guesses() && !has_attacker, "the list of devices lacks the guesser");
         if self.has_restarted {
             return found;
         }
         let failed = || self.binds.iter().filter(|bind| bind.code == 49);
         check(number(&total["forwarded"]) != failed().filter(|bind| bind.was_forwarded).count(), "the forwarded binds");
-        if passwords(&self.binds).len() < STOPS_FROM {
+        if passwords(&self.binds).len() < BLOCKS_FROM {
             let here = failed().filter(|bind| !bind.was_forwarded);
             let untried = here.clone().filter(|bind| bind.was_alone && !self.has_directory_refused(&bind.password));
-            let (refused, held_back) = (number(&total["refused"]), number(&total["heldBack"]));
+            let (refused, throttled) = (number(&total["refused"]), number(&total["heldBack"]));
             check(refused != here.count(), "the binds that were refused here");
-            check(held_back < untried.count() || held_back > refused, "the binds that were held back");
+            check(throttled < untried.count() || throttled > refused, "the binds that were held back");
         }
         found
     }

@@ -9,7 +9,7 @@ use bindproxy_tests::proxy::binary;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{process, request};
 
-use super::{GUESSER, OWNER, fixture};
+use super::{ATTACKER, USER, fixture};
 use crate::fixture::{FIRST_PASSWORD, Fixture, Way};
 use crate::setup::{Kind, Policy, Setup};
 
@@ -33,8 +33,8 @@ fn guesses_do_not_lock_an_account_of_free_ipa() {
 #[test]
 fn a_typo_at_a_threshold_of_three_costs_at_most_a_second_attempt() {
     let fixture = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3)));
-    assert_eq!(fixture.login(OWNER, "typing-error"), 49);
-    assert_eq!(fixture.try_twice(OWNER, FIRST_PASSWORD), 0);
+    assert_eq!(fixture.login(USER, "typing-error"), 49);
+    assert_eq!(fixture.try_twice(USER, FIRST_PASSWORD), 0);
 }
 
 /// While the failure counts, a password that the proxy does not know could lock the account.
@@ -42,9 +42,9 @@ fn a_typo_at_a_threshold_of_three_costs_at_most_a_second_attempt() {
 fn a_typo_at_a_threshold_of_two_throttles_the_user_only_while_it_counts() {
     let policy = Policy { window_seconds: Some(2), ..Policy::for_good(2) };
     let fixture = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy));
-    assert_eq!(fixture.login(OWNER, "typing-error"), 49);
-    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
-    assert_eq!(["another-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 0]);
+    assert_eq!(fixture.login(USER, "typing-error"), 49);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(USER, FIRST_PASSWORD) == 0);
+    assert_eq!(["another-error", FIRST_PASSWORD].map(|password| fixture.login(USER, password)), [49, 0]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn throttling_ends_when_a_lockout_would_have_ended() {
     let fixture = fixture(Kind::OpenLdap, "lock-time", Setup::under(policy));
     fixture.spend_budget(0);
     assert_eq!(fixture.counter().failures, 3);
-    wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(OWNER, FIRST_PASSWORD) == 0);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(USER, FIRST_PASSWORD) == 0);
 }
 
 /// Runs `story` while an attacker sends one password after the other. The function that it is given waits for ten more
@@ -67,7 +67,7 @@ fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) 
     thread::scope(|scope| {
         let story = scope.spawn(|| story(&ten_more));
         while !story.is_finished() {
-            assert_eq!(fixture.login(GUESSER, &format!("guess-{}", guesses.fetch_add(1, Ordering::Relaxed))), 49);
+            assert_eq!(fixture.login(ATTACKER, &format!("guess-{}", guesses.fetch_add(1, Ordering::Relaxed))), 49);
             sleep(Duration::from_millis(30));
         }
     });
@@ -77,52 +77,52 @@ fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) 
 /// Returns whether the user logs in at the first attempt from a separate source, or at the second from the attacker's
 /// source.
 fn is_let_in(fixture: &Fixture<'_>, way: Way) -> bool {
-    (if way == GUESSER { fixture.try_twice(way, FIRST_PASSWORD) } else { fixture.login(way, FIRST_PASSWORD) }) == 0
+    (if way == ATTACKER { fixture.try_twice(way, FIRST_PASSWORD) } else { fixture.login(way, FIRST_PASSWORD) }) == 0
 }
 
 /// The guess limit would soon block the attacker's source, so it is disabled if the user shares that source.
-fn setup_for(owner: Way) -> Setup {
-    Setup { extra_guesses: (owner == GUESSER).then_some(-1), ..Setup::under(Policy::for_good(5)) }
+fn setup_for(way_of_user: Way) -> Setup {
+    Setup { extra_guesses: (way_of_user == ATTACKER).then_some(-1), ..Setup::under(Policy::for_good(5)) }
 }
 
-fn the_last_attempt_is_kept(user: &str, owner: Way) {
-    let fixture = fixture(Kind::OpenLdap, user, setup_for(owner));
+fn the_last_attempt_is_kept(user: &str, way_of_user: Way) {
+    let fixture = fixture(Kind::OpenLdap, user, setup_for(way_of_user));
     during_guessing(&fixture, |ten_more| {
         ten_more();
-        assert!(is_let_in(&fixture, owner));
+        assert!(is_let_in(&fixture, way_of_user));
     });
 }
 
 #[test]
 fn the_last_attempt_is_reserved_for_another_source() {
-    the_last_attempt_is_kept("kept-two-sources", OWNER);
+    the_last_attempt_is_kept("kept-two-sources", USER);
 }
 
 #[test]
 fn the_last_attempt_is_reserved_for_a_repeated_password() {
-    the_last_attempt_is_kept("kept-one-source", GUESSER);
+    the_last_attempt_is_kept("kept-one-source", ATTACKER);
 }
 
-fn the_attempt_after_a_flush_is_kept(user: &str, owner: Way) {
-    let fixture = fixture(Kind::OpenLdap, user, setup_for(owner));
+fn the_attempt_after_a_flush_is_kept(user: &str, way_of_user: Way) {
+    let fixture = fixture(Kind::OpenLdap, user, setup_for(way_of_user));
     fixture.spend_budget(0);
     during_guessing(&fixture, |ten_more| {
         ten_more();
         assert_eq!(fixture.counter().failures, 3);
         fixture.proxies.flush(0, fixture.dn());
         ten_more();
-        assert!(is_let_in(&fixture, owner));
+        assert!(is_let_in(&fixture, way_of_user));
     });
 }
 
 #[test]
 fn the_attempt_after_a_flush_is_reserved_for_another_source() {
-    the_attempt_after_a_flush_is_kept("flushed-two-sources", OWNER);
+    the_attempt_after_a_flush_is_kept("flushed-two-sources", USER);
 }
 
 #[test]
 fn the_attempt_after_a_flush_is_reserved_for_a_repeated_password() {
-    the_attempt_after_a_flush_is_kept("flushed-one-source", GUESSER);
+    the_attempt_after_a_flush_is_kept("flushed-one-source", ATTACKER);
 }
 
 #[test]
@@ -132,9 +132,9 @@ fn a_throttled_password_gets_the_sub_code_of_an_incorrect_one() {
     let guess = |number| request::bind(fixture.dn(), format!("elsewhere-{number}"));
     let refusal = (0..3).map(|number| direct.ask(&guess(number))).last().unwrap();
     assert!(refusal.diagnostic().contains("data 52e"), "{refusal:?}");
-    let held_back = fixture.bind(GUESSER.after(1), "guess");
-    assert_eq!((held_back.code(), fixture.forwarded("guess")), (49, 0));
-    assert!(held_back.diagnostic().contains("data 52e"), "{held_back:?}");
+    let throttled = fixture.bind(ATTACKER.after(1), "guess");
+    assert_eq!((throttled.code(), fixture.forwarded("guess")), (49, 0));
+    assert!(throttled.diagnostic().contains("data 52e"), "{throttled:?}");
 }
 
 #[test]

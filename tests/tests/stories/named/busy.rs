@@ -23,7 +23,8 @@ const ROOM: usize = 3;
 fn start(slapd: &Slapd, user: &str, threshold: u32, members: usize, front: &Front) -> Proxies {
     let setup = Setup { members, ..Setup::under(Policy::for_good(threshold)) };
     Directory::add_user(slapd, &mut slapd.admin(), user, "right", Some(setup.policy));
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    let proxies =
+        Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.service_account()));
     wait::until_true("the survey", PATIENCE, || proxies.say_safe());
     proxies
 }

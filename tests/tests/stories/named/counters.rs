@@ -9,7 +9,7 @@ use bindproxy_tests::front;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 
-use super::{GUESSER, OWNER, fixture};
+use super::{ATTACKER, USER, fixture};
 use crate::directory::{self, openldap};
 use crate::fixture::{FIRST_PASSWORD, Fixture, Way};
 use crate::proxies::Proxies;
@@ -21,13 +21,13 @@ fn controllers_behind_one_address_share_one_failure_budget() {
     let (setup, mut admin, controllers) = (Setup::under(Policy::for_good(5)), domain.admin(), domain.servers());
     domain.add_user(&mut admin, "balanced", "right", Some(setup.policy));
     let (dn, balancer) = (domain.dn("balanced"), Forwarder::start(controllers[1].socket_address()));
-    let reader = domain.dn(&Rights::Full.reader());
-    let proxies = Proxies::start(&setup, domain.kind(), &[balancer.endpoint()], &reader);
+    let service_account = domain.dn(&Rights::Full.service_account());
+    let proxies = Proxies::start(&setup, domain.kind(), &[balancer.endpoint()], &service_account);
     let (front, mut staying) = (proxies.member(0).endpoint(), Vec::new());
     for number in 0..8 {
         balancer.point_at(controllers[1 + number % 2].socket_address());
-        let mut guesser = front.connect_from(Ipv4Addr::new(127, 0, 1, 1 + number as u8));
-        assert_eq!(guesser.bind(&dn, format!("guess-{number}")), 49);
+        let mut attacker = front.connect_from(Ipv4Addr::new(127, 0, 1, 1 + number as u8));
+        assert_eq!(attacker.bind(&dn, format!("guess-{number}")), 49);
         // These clients keep the idle connections of both workers, so the next guess needs a new one.
         for worker in 0..2 {
             let (user, mut client) = (format!("staying-{number}-{worker}"), front.connect());
@@ -59,7 +59,7 @@ fn guesses_do_not_lock_while_the_clock_of_slapd_is_behind() {
 #[test]
 fn one_failure_reveals_the_servers_clock_so_that_failures_from_elsewhere_count() {
     with_clock(-300, 1, |fixture| {
-        assert_eq!(fixture.login(GUESSER, "first"), 49);
+        assert_eq!(fixture.login(ATTACKER, "first"), 49);
         (0..3).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
         fixture.spend_budget(0);
         assert_eq!(fixture.counter().failures, 4);
@@ -74,7 +74,7 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
             // slapd removes the failures only together with a lock.
             front::replace(&mut fixture.directory.admin(), fixture.dn(), &[("pwdAccountLockedTime", "000001010000Z")]);
             fixture.unlock();
-            assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+            assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
         });
     }
 }
@@ -83,7 +83,7 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
 fn an_attempt_is_not_reported_as_safe_before_the_servers_clock_was_measured() {
     with_clock(-300, 1, |fixture| {
         (0..4).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
-        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
         assert_eq!(fixture.proxies.unprotected("last_attempt"), 1.0);
     });
 }
@@ -92,8 +92,8 @@ fn an_attempt_is_not_reported_as_safe_before_the_servers_clock_was_measured() {
 fn a_restart_does_not_prolong_throttling_where_only_the_first_failure_has_a_timestamp() {
     let setup = Setup::under(Policy { lock_seconds: Some(3), ..Policy::for_good(9) });
     let mut fixture = fixture(Kind::DirectoryServer389, "undated", Setup { reserve: Some(6), ..setup });
-    (1..=3).for_each(|source| assert_eq!(fixture.login(Way { source, ..GUESSER }, &format!("guess-{source}")), 49));
+    (1..=3).for_each(|source| assert_eq!(fixture.login(Way { source, ..ATTACKER }, &format!("guess-{source}")), 49));
     sleep(Duration::from_secs(5));
     fixture.proxies.restart(0);
-    assert_eq!((fixture.counter().failures, fixture.login(OWNER, FIRST_PASSWORD)), (3, 0));
+    assert_eq!((fixture.counter().failures, fixture.login(USER, FIRST_PASSWORD)), (3, 0));
 }

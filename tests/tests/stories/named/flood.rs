@@ -18,7 +18,7 @@ use crate::setup::{Kind, Policy, Rights, Setup};
 /// More than the default limit allows.
 const GUESSES: usize = 60;
 /// The last part of the address from which the guesses come.
-const GUESSER: u8 = 1;
+const ATTACKER: u8 = 1;
 
 /// Counts the reads of one account until its user's bind, and holds them while `gate` is locked.
 struct Reads {
@@ -48,7 +48,8 @@ fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> (u32, usiz
     Directory::add_user(slapd, &mut slapd.admin(), user, "right", Some(setup.policy));
     let reads = Arc::new(Reads { dn: dn.clone(), gate: RwLock::new(()), all: 0.into(), before_login: 0.into() });
     let front = Front::before(slapd.endpoint(), reads.clone());
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    let proxies =
+        Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.service_account()));
     let proxy = proxies.member(0);
     let login =
         |host, password: &str| proxy.endpoint().connect_from(Ipv4Addr::new(127, 0, 1, host)).bind(&dn, password);
@@ -56,14 +57,14 @@ fn login_behind_guesses(user: &str, has_logged_in: bool, host: u8) -> (u32, usiz
     if has_logged_in {
         assert_eq!(login(2, "right"), 0);
     }
-    assert_eq!(["one", "two"].map(|guess| login(GUESSER, guess)), [49; 2]);
+    assert_eq!(["one", "two"].map(|guess| login(ATTACKER, guess)), [49; 2]);
     let earlier = looked_up();
     let have_come = |binds| wait::until_true("the binds to wait", PATIENCE, || looked_up() >= earlier + binds);
     let code = thread::scope(|scope| {
         let held = reads.gate.write();
         reads.all.store(0, Ordering::SeqCst);
         for guess in 0..GUESSES {
-            scope.spawn(move || assert_eq!(login(GUESSER, &format!("guess-{guess}")), 49));
+            scope.spawn(move || assert_eq!(login(ATTACKER, &format!("guess-{guess}")), 49));
         }
         have_come(GUESSES);
         let right = scope.spawn(|| login(host, "right"));
@@ -83,6 +84,6 @@ fn the_user_does_not_wait_behind_all_guesses_of_another_source() {
 
 #[test]
 fn the_known_good_password_does_not_overtake_the_guesses_of_its_source() {
-    let (code, _) = login_behind_guesses("overtaken", true, GUESSER);
+    let (code, _) = login_behind_guesses("overtaken", true, ATTACKER);
     assert_eq!(code, 49);
 }

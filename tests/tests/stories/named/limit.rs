@@ -1,6 +1,6 @@
 //! Attackers who try to exceed the default guess limit, judged by the oracle of the seeded stories.
 
-use super::{GUESSER, OWNER};
+use super::{ATTACKER, USER};
 use crate::directory;
 use crate::fixture::Place;
 use crate::play::{Played, play};
@@ -8,7 +8,7 @@ use crate::setup::{Kind, Policy, Setup};
 use crate::story::{Attack, Manner, Step, Story};
 
 const POLICY: Policy = Policy { threshold: 5, window_seconds: None, lock_seconds: None };
-const ONE_ADDRESS: Attack = Attack { way: GUESSER, has_many_sources: false, manner: Manner::OneByOne };
+const ONE_ADDRESS: Attack = Attack { way: ATTACKER, has_many_sources: false, manner: Manner::OneByOne };
 const MANY_ADDRESSES: Attack = Attack { has_many_sources: true, ..ONE_ADDRESS };
 
 fn tell(kind: Kind, user: &str, setup: Setup, steps: &[Step]) -> Played {
@@ -18,18 +18,18 @@ fn tell(kind: Kind, user: &str, setup: Setup, steps: &[Step]) -> Played {
 
 #[test]
 fn guesses_from_one_address_block_only_that_address_until_a_flush() {
-    let steps = [Step::Attack(ONE_ADDRESS), Step::Login(OWNER), Step::Flush(OWNER), Step::Login(GUESSER)];
+    let steps = [Step::Attack(ONE_ADDRESS), Step::Login(USER), Step::Flush(USER), Step::Login(ATTACKER)];
     let played = tell(Kind::OpenLdap, "limit-one", Setup::under(POLICY), &steps);
-    assert_eq!(played.stopped, 1, "only the guesser's own try with the right password");
+    assert_eq!(played.blocked, 1, "only the guesser's own try with the right password");
 }
 
 #[test]
 fn guesses_from_many_addresses_block_all_sources_at_every_member_until_a_password_change() {
     let setup = Setup { members: 3, ..Setup::under(POLICY) };
     let attack = Step::Attack(Attack { manner: Manner::AtOnce, ..MANY_ADDRESSES });
-    let steps = [attack, Step::Reset(Place::Elsewhere), Step::Wait { milliseconds: 3_700 }, Step::Login(OWNER)];
+    let steps = [attack, Step::Reset(Place::Elsewhere), Step::Wait { milliseconds: 3_700 }, Step::Login(USER)];
     let played = tell(Kind::OpenLdap, "limit-many", setup, &steps);
-    assert_eq!(played.stopped, 1, "only the guesser's own try with the right password");
+    assert_eq!(played.blocked, 1, "only the guesser's own try with the right password");
 }
 
 fn sprayed_guesses_are_limited(kind: Kind, user: &str, reserve: Option<u32>, manner: Manner) {

@@ -11,8 +11,8 @@ mod load;
 mod old_password;
 mod one_record;
 mod openldap;
-mod owner;
 mod rotation;
+mod user;
 
 use std::thread::sleep;
 
@@ -21,8 +21,8 @@ use crate::fixture::{Fixture, Way};
 use crate::play::PAUSE;
 use crate::setup::{Kind, Setup};
 
-const OWNER: Way = Way { name: 0, source: 0, member: 0 };
-const GUESSER: Way = Way { source: 1, ..OWNER };
+const USER: Way = Way { name: 0, source: 0, member: 0 };
+const ATTACKER: Way = Way { source: 1, ..USER };
 
 fn fixture(kind: Kind, user: &str, setup: Setup) -> Fixture<'static> {
     Fixture::set(directory::of(kind), user, setup)

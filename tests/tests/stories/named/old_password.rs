@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::decision::LOGIN_DRAIN_TIME;
 
-use super::{OWNER, fixture};
+use super::{USER, fixture};
 use crate::fixture::{FIRST_PASSWORD, Place, SETTLED};
 use crate::setup::{Kind, Policy, Setup};
 use crate::tap::Span;
@@ -13,12 +13,12 @@ use crate::tap::Span;
 /// The device has logged in with the password, and goes on with it for longer than `firstTTLSeconds` after the change.
 fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
     let fixture = fixture(kind, user, setup);
-    (0..names).for_each(|name| assert_eq!(fixture.login(OWNER.after(name), FIRST_PASSWORD), 0));
+    (0..names).for_each(|name| assert_eq!(fixture.login(USER.after(name), FIRST_PASSWORD), 0));
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
     fixture.tap.take();
     for attempt in 0..10 {
-        assert_eq!(fixture.login(OWNER.after(attempt % names), FIRST_PASSWORD), 49);
+        assert_eq!(fixture.login(USER.after(attempt % names), FIRST_PASSWORD), 49);
         sleep(Duration::from_millis(300));
     }
     assert_eq!(fixture.forwarded(FIRST_PASSWORD), 1);
@@ -44,11 +44,11 @@ fn an_old_password_costs_one_failure_under_several_names_at_once() {
     for (user, reserve) in [("old-at-once", None), ("old-at-once-soft", Some(1))] {
         let setup = Setup { reserve, ..Setup::under(Policy::for_good(2)) };
         let fixture = fixture(Kind::FreeIpa, user, setup);
-        assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+        assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
         assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
         sleep(SETTLED);
         fixture.tap.take();
-        let login = |name| fixture.tap.timed(|| fixture.login(OWNER.after(name), FIRST_PASSWORD));
+        let login = |name| fixture.tap.timed(|| fixture.login(USER.after(name), FIRST_PASSWORD));
         let answers = thread::scope(|scope| {
             [2, 1, 0].map(|name| scope.spawn(move || login(name))).map(|client| client.join().unwrap())
         });

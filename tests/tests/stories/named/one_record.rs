@@ -4,7 +4,7 @@ use std::thread::sleep;
 
 use bindproxy_tests::request;
 
-use super::{OWNER, fixture};
+use super::{USER, fixture};
 use crate::fixture::{FIRST_PASSWORD, Fixture, Place, SETTLED};
 use crate::play::PAUSE;
 use crate::setup::{Kind, Policy, Setup};
@@ -12,10 +12,10 @@ use crate::setup::{Kind, Policy, Setup};
 #[test]
 fn a_user_who_logged_in_by_dn_can_log_in_under_every_name_during_an_attack() {
     let fixture = fixture(Kind::Samba, "known-by-dn", Setup::under(Policy::for_good(5)));
-    assert_eq!(fixture.login(OWNER, FIRST_PASSWORD), 0);
+    assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
     for name in 1..fixture.names.len() {
         fixture.spend_budget(name);
-        assert_eq!(fixture.login(OWNER.after(name), FIRST_PASSWORD), 0, "{}", fixture.names[name]);
+        assert_eq!(fixture.login(USER.after(name), FIRST_PASSWORD), 0, "{}", fixture.names[name]);
     }
 }
 
@@ -24,9 +24,9 @@ fn the_former_password_that_samba_still_accepts_does_not_displace_the_new_one() 
     let fixture = fixture(Kind::Samba, "two-passwords", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.reset(Place::Elsewhere, "new"), 0);
     sleep(SETTLED);
-    assert_eq!(["new", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [0, 0]);
+    assert_eq!(["new", FIRST_PASSWORD].map(|password| fixture.login(USER, password)), [0, 0]);
     fixture.spend_budget(0);
-    assert_eq!(fixture.login(OWNER, "new"), 0);
+    assert_eq!(fixture.login(USER, "new"), 0);
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
     let fixture = fixture(Kind::Samba, "set-through", Setup::under(Policy::for_good(20)));
     let everywhere = |code| {
         (0..fixture.names.len())
-            .for_each(|name| assert_eq!(fixture.login(OWNER.after(name), "new"), code, "{}", fixture.names[name]))
+            .for_each(|name| assert_eq!(fixture.login(USER.after(name), "new"), code, "{}", fixture.names[name]))
     };
     everywhere(49);
     everywhere(49);
@@ -44,12 +44,12 @@ fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
 
 /// One proxy learns under one name, and after `between` the others are asked under the other names.
 fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_>)) {
-    assert_eq!([FIRST_PASSWORD, "stale"].map(|password| fixture.login(OWNER, password)), [0, 49]);
+    assert_eq!([FIRST_PASSWORD, "stale"].map(|password| fixture.login(USER, password)), [0, 49]);
     between(&mut fixture);
-    (0..6).for_each(|name| assert_eq!(fixture.login(OWNER.after(name), "stale"), 49));
+    (0..6).for_each(|name| assert_eq!(fixture.login(USER.after(name), "stale"), 49));
     assert_eq!(fixture.forwarded("stale"), 1);
     fixture.spend_budget(0);
-    assert_eq!(fixture.login(OWNER.after(2), FIRST_PASSWORD), 0);
+    assert_eq!(fixture.login(USER.after(2), FIRST_PASSWORD), 0);
 }
 
 #[test]
@@ -70,9 +70,9 @@ fn members_share_the_account_record() {
 fn a_password_throttled_at_one_member_is_forwarded_when_it_is_repeated_at_another() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(3)) };
     let fixture = fixture(Kind::OpenLdap, "held-elsewhere", setup);
-    assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| fixture.login(OWNER, password)), [49, 49]);
+    assert_eq!(["typing-error", FIRST_PASSWORD].map(|password| fixture.login(USER, password)), [49, 49]);
     sleep(PAUSE);
-    assert_eq!(fixture.login(OWNER.after(1), FIRST_PASSWORD), 0);
+    assert_eq!(fixture.login(USER.after(1), FIRST_PASSWORD), 0);
 }
 
 /// Another domain of the forest may know the name, and count its failures.
@@ -83,12 +83,12 @@ fn an_unresolved_name_gets_the_failure_budget_or_is_rejected_as_configured() {
         let fixture = fixture(Kind::Samba, user, setup);
         for guess in 0..10 {
             let name = ["somebody@child.example.test", "SOMEBODY@child.example.test"][guess % 2];
-            assert_eq!(fixture.connect(OWNER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);
+            assert_eq!(fixture.connect(USER).ask(&request::bind(name, format!("guess-{guess}"))).code(), 49);
         }
         let reached = fixture.tap.take().len();
         assert!(forwarded.contains(&reached), "{user}: {reached}");
         let unprotected = fixture.proxies.member(0).metric("bindproxy_unprotected_attempts_total", &[]);
         assert!(unprotected >= reached as f64, "{user}: {unprotected}");
-        assert_eq!(fixture.login(OWNER.after(1), FIRST_PASSWORD), 0);
+        assert_eq!(fixture.login(USER.after(1), FIRST_PASSWORD), 0);
     }
 }

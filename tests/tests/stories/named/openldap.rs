@@ -12,8 +12,8 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 use parking_lot::Mutex;
 
-use super::{OWNER, fixture};
-use crate::directory::{READER_PASSWORD, openldap};
+use super::{USER, fixture};
+use crate::directory::{SERVICE_ACCOUNT_PASSWORD, openldap};
 use crate::fixture::{FIRST_PASSWORD, Fixture};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
@@ -39,9 +39,9 @@ fn typos_do_not_keep_a_user_with_one_time_codes_out() {
     ];
     slapd.modify(fixture.dn(), &token);
     for (round, code) in ["755224", "287082"].into_iter().enumerate() {
-        (0..3).for_each(|error| assert_eq!(fixture.login(OWNER, &format!("{FIRST_PASSWORD}0000{round}{error}")), 49));
+        (0..3).for_each(|error| assert_eq!(fixture.login(USER, &format!("{FIRST_PASSWORD}0000{round}{error}")), 49));
         assert!(fixture.counter().failures > 0, "otherwise this test shows nothing");
-        assert_eq!(fixture.try_twice(OWNER, &format!("{FIRST_PASSWORD}{code}")), 0, "round {round}");
+        assert_eq!(fixture.try_twice(USER, &format!("{FIRST_PASSWORD}{code}")), 0, "round {round}");
     }
 }
 
@@ -53,14 +53,14 @@ fn guesses_at_a_lagging_consumer_do_not_lock_the_account() {
     provider.modify(&dn, &[(Change::Replace, "userPassword", &[FIRST_PASSWORD.as_bytes()])]);
     let settings = Settings { follows: Some(provider.endpoint()), forwards_failures: true, ..Settings::default() };
     let consumer = Slapd::start(&settings);
-    let reader = Slapd::dn(&Rights::Full.reader());
+    let service_account = Slapd::dn(&Rights::Full.service_account());
     wait::until_true("the consumer to have the accounts", PATIENCE, || {
-        login(&consumer.endpoint(), &reader, READER_PASSWORD) == 0
+        login(&consumer.endpoint(), &service_account, SERVICE_ACCOUNT_PASSWORD) == 0
             && login(&consumer.endpoint(), &dn, FIRST_PASSWORD) == 0
     });
     // The guess limit would block the attacker before the consumer has shown a failure.
     let setup = Setup { reserve: Some(1), extra_guesses: Some(-1), ..Setup::under(Policy::for_good(3)) };
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[consumer.endpoint()], &reader);
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[consumer.endpoint()], &service_account);
     let (watch, mut guesses) = (Stopwatch::start(), 0);
     while guesses < 10 || consumer.failures(&dn) == 0 {
         guesses += 1;
@@ -83,9 +83,9 @@ fn a_password_that_is_stored_in_a_backend_is_rejected_no_longer_than_the_ttl() {
         Fixture::set(&slapd, "passed-on", Setup { has_short_ttls: true, ..Setup::under(Policy::for_good(10)) });
     slapd.modify(fixture.dn(), &[(Change::Replace, "userPassword", &[b"{SASL}passed-on"])]);
     slapd.modify(fixture.dn(), &[(Change::Delete, "pwdChangedTime", &[])]);
-    assert_eq!(["old", "new"].map(|password| fixture.login(OWNER, password)), [0, 49]);
+    assert_eq!(["old", "new"].map(|password| fixture.login(USER, password)), [0, 49]);
     *RIGHT.lock() = "new";
-    wait::until_true("the new password to be accepted", PATIENCE, || fixture.login(OWNER, "new") == 0);
+    wait::until_true("the new password to be accepted", PATIENCE, || fixture.login(USER, "new") == 0);
 }
 
 /// Outside an account's validity period, slapd rejects every password as if it were incorrect, and counts no failure.
@@ -93,9 +93,9 @@ fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, se
     let fixture = fixture(Kind::OpenLdap, user, Setup::under(Policy::for_good(5)));
     let slapd = openldap::shared();
     slapd.modify(fixture.dn(), &[(Change::Add, attribute, &[time_after(seconds).as_bytes()])]);
-    assert_eq!([(); 2].map(|()| fixture.login(OWNER, FIRST_PASSWORD)), [49, 49]);
+    assert_eq!([(); 2].map(|()| fixture.login(USER, FIRST_PASSWORD)), [49, 49]);
     slapd.modify(fixture.dn(), &[(Change::Replace, attribute, &[time_after(-seconds).as_bytes()])]);
-    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(OWNER, FIRST_PASSWORD) == 0);
+    wait::until_true("the owner to be let in", PATIENCE, || fixture.login(USER, FIRST_PASSWORD) == 0);
 }
 
 #[test]

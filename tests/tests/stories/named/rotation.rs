@@ -10,8 +10,8 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
 use super::load::{SlowLogins, under_load};
-use super::{OWNER, fixture};
-use crate::directory::{Directory, READER_PASSWORD, openldap};
+use super::{USER, fixture};
+use crate::directory::{Directory, SERVICE_ACCOUNT_PASSWORD, openldap};
 use crate::fixture::{FIRST_PASSWORD, Place};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
@@ -21,7 +21,8 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
     let setup = Setup { members, ..Setup::under(Policy::for_good(5)) };
     Directory::add_user(slapd, &mut slapd.admin(), user, "password-0", Some(setup.policy));
     let (dn, (front, logins)) = (Slapd::dn(user), SlowLogins::before(slapd, "tated", 3));
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+    let proxies =
+        Proxies::start(&setup, Kind::OpenLdap, &[front.endpoint()], &Slapd::dn(&Rights::Full.service_account()));
     wait::until_true("the survey", PATIENCE, || proxies.say_safe());
     let name = |client: usize| if client.is_multiple_of(names) { dn.clone() } else { dn.replacen('r', "\\72", 1) };
     for round in 0..3 {
@@ -69,11 +70,11 @@ fn a_service_account_with_two_names_is_not_locked_at_three_members() {
 #[test]
 fn a_service_account_whose_password_expires_under_load_is_not_locked() {
     let account = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5)));
-    (0..5).for_each(|name| assert_eq!(account.login(OWNER.after(name), FIRST_PASSWORD), 0));
+    (0..5).for_each(|name| assert_eq!(account.login(USER.after(name), FIRST_PASSWORD), 0));
     let (admin, expired) = (&mut account.directory.admin(), AtomicUsize::new(0));
     front::replace(admin, &account.directory.entries("expiring")[1], &[("passwordExp", "on")]);
     let work = |client| {
-        let answer = account.bind(OWNER.after(client), FIRST_PASSWORD);
+        let answer = account.bind(USER.after(client), FIRST_PASSWORD);
         expired.fetch_add(usize::from(answer.diagnostic() == "password expired!"), Ordering::Relaxed);
     };
     under_load(20, work, |more| {
@@ -91,16 +92,16 @@ fn a_service_account_whose_password_expires_under_load_is_not_locked() {
         return;
     }
     assert_eq!(account.reset(Place::Elsewhere, "renewed"), 0);
-    assert_eq!(account.login(OWNER, "renewed"), 0);
+    assert_eq!(account.login(USER, "renewed"), 0);
 }
 
 #[test]
 fn a_change_of_the_proxys_service_account_password_costs_three_busy_members_one_failure() {
     let slapd = openldap::shared();
     let setup = Setup { members: 3, reserve: None, ..Setup::under(Policy::for_good(3)) };
-    Directory::add_user(slapd, &mut slapd.admin(), "busy-reader", READER_PASSWORD, Some(setup.policy));
-    let reader = Slapd::dn("busy-reader");
-    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &reader);
+    Directory::add_user(slapd, &mut slapd.admin(), "busy-reader", SERVICE_ACCOUNT_PASSWORD, Some(setup.policy));
+    let service_account = Slapd::dn("busy-reader");
+    let proxies = Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &service_account);
     let (logins, slow) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let work = |member| {
         let (name, watch) = (format!("nobody-{}", logins.fetch_add(1, Ordering::Relaxed)), wait::Stopwatch::start());
@@ -110,10 +111,10 @@ fn a_change_of_the_proxys_service_account_password_costs_three_busy_members_one_
     };
     under_load(3, work, |more| {
         more(30);
-        assert_eq!(slapd.admin().ask(&slapd.new_password(&reader, None, "next")).code(), 0);
+        assert_eq!(slapd.admin().ask(&slapd.new_password(&service_account, None, "next")).code(), 0);
         more(60);
     });
-    let (failures, slow) = (slapd.failures(&reader), slow.into_inner());
+    let (failures, slow) = (slapd.failures(&service_account), slow.into_inner());
     assert!(failures == 1 || slow > 0, "{failures} failures");
 }
 
@@ -123,7 +124,8 @@ fn status_says_when_there_are_too_many_members_for_the_threshold() {
     slapd.set_default(&mut slapd.admin(), Policy::for_good(4));
     for members in [2, 3] {
         let setup = Setup { members, ..Setup::under(Policy::for_good(4)) };
-        let proxies = Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &Slapd::dn(&Rights::Full.reader()));
+        let proxies =
+            Proxies::start(&setup, Kind::OpenLdap, &[slapd.endpoint()], &Slapd::dn(&Rights::Full.service_account()));
         wait::until_true("the survey", PATIENCE, || proxies.say_safe());
         assert_eq!(proxies.name_too_little_room(), members == 3);
     }

@@ -8,7 +8,7 @@ use bindproxy_core::time::Tick;
 use bindproxy_tests::simulation::guessing::{Proof, Tally, Terms, Twin};
 
 use super::history::{Event, History, Login, ROUNDING, SEEN};
-use super::owner::assumed_policy;
+use super::user::assumed_policy;
 use crate::setup::{Kind, Policy, Rights};
 use crate::tap::Span;
 
@@ -58,7 +58,7 @@ fn tally<'h>(history: &History, before: f64) -> Tally<&'h str> {
 }
 
 /// Returns true if the guess limit may have blocked the source of this login. This does not query any proxy.
-pub(super) fn may_be_stopped(history: &History, login: &Login) -> bool {
+pub(super) fn may_be_blocked(history: &History, login: &Login) -> bool {
     let policy = assumed_policy(history);
     let mut twin = Twin::new(terms(history, policy));
     let mut cleared: Vec<_> = history.successes.iter().map(|success| known(success.span, history.hearing())).collect();
@@ -95,9 +95,9 @@ pub(super) fn may_be_stopped(history: &History, login: &Login) -> bool {
     failures.into_iter().for_each(|span| twin.failed(known(span, 0.0)));
     // A member that waits too long for its read keeps blocking the source.
     if login.may_lack_read() {
-        return twin.may_stop_unread(&login.source, tick(login.span.began));
+        return twin.may_block_unread(&login.source, tick(login.span.began));
     }
-    twin.may_stop(&login.source, tick(login.span.began))
+    twin.may_block(&login.source, tick(login.span.began))
 }
 
 fn terms(history: &History, policy: Policy) -> Terms {

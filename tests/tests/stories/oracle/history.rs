@@ -28,12 +28,12 @@ pub(crate) struct Login {
     pub(crate) code: u32,
     pub(crate) span: Span,
     /// False if the service account was disabled at the time.
-    pub(crate) had_reader: bool,
+    pub(crate) had_service_account: bool,
 }
 
 impl Login {
     pub(crate) fn may_lack_read(&self) -> bool {
-        !self.had_reader || self.was_slow()
+        !self.had_service_account || self.was_slow()
     }
 
     pub(crate) fn was_slow(&self) -> bool {
@@ -83,11 +83,11 @@ pub(crate) struct History {
     pub(super) cleared: Option<f64>,
     /// Whether the proxies may consider the server suspect: the known-good passwords of three names have failed while
     /// their accounts could not be read, which looks like an outage.
-    pub(crate) may_be_distrusted: bool,
+    pub(crate) may_be_suspect: bool,
     /// The lockouts that bypassed the proxies. Each consists of as many failures as the threshold.
     pub(crate) locks_elsewhere: Vec<Span>,
     /// The number of rejections of the correct password that only the guess limit excuses.
-    pub(crate) stopped: usize,
+    pub(crate) blocked: usize,
     /// The bursts that were left to the directory, because the first read of the account was late.
     pub(crate) late_first_reads: usize,
 }
@@ -107,9 +107,9 @@ impl History {
             readings,
             locked: None,
             cleared: None,
-            may_be_distrusted: false,
+            may_be_suspect: false,
             locks_elsewhere: Vec::new(),
-            stopped: 0,
+            blocked: 0,
             late_first_reads: 0,
         }
     }

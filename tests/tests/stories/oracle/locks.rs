@@ -49,7 +49,9 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
 pub(super) fn was_first_read_late(history: &History, burst: &[Login], forwarded: &[Forwarded], said: Said) -> bool {
     let Some(last_login) = history.logins.iter().rfind(|login| login.code == 0) else { return false };
     let began = burst.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
-    said.too_many_guesses && !last_login.had_reader && forwarded.iter().all(|asked| asked.span.began > began + SLOW)
+    said.too_many_guesses
+        && !last_login.had_service_account
+        && forwarded.iter().all(|asked| asked.span.began > began + SLOW)
 }
 
 /// Returns true if a lock by concurrent logins has one of the two causes that the manual documents, and the proxies

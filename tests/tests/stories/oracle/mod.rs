@@ -5,7 +5,7 @@ pub(crate) mod guessing;
 pub(crate) mod history;
 mod locks;
 mod old_password;
-mod owner;
+mod user;
 
 use self::history::{History, Login};
 use crate::directory::Counter;
@@ -88,8 +88,8 @@ pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
     let Batch { logins, forwarded, reading: (counter, read), said } = batch;
     judge_successes(&logins, &forwarded)?;
     let was_first_read_late = locks::was_first_read_late(history, &logins, &forwarded, said);
-    let held_back = |login: &&Login| forwarded.iter().all(|asked| asked.password != login.password);
-    let owner = logins.iter().filter(held_back).find(|login| login.password == history.right_password());
+    let throttled = |login: &&Login| forwarded.iter().all(|asked| asked.password != login.password);
+    let user = logins.iter().filter(throttled).find(|login| login.password == history.right_password());
     for asked in forwarded.iter().cloned() {
         let failed = asked.code != 0;
         let is_right = asked.password == history.right_password();
@@ -108,13 +108,13 @@ pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
         history.note_lock(read.ended);
     }
     history.note_reading(counter, read);
-    if let Some(login) = owner
-        && let Err(broken) = owner::judge(history, login)
+    if let Some(login) = user
+        && let Err(broken) = user::judge(history, login)
     {
-        if login.code != 49 || !guessing::may_be_stopped(history, login) {
+        if login.code != 49 || !guessing::may_be_blocked(history, login) {
             return Err(broken);
         }
-        history.stopped += 1;
+        history.blocked += 1;
     }
     history.logins.extend(logins.iter().cloned());
     Ok(())

@@ -6,7 +6,7 @@ use crate::tap::Forwarded;
 
 /// Judges the newest failure.
 pub(super) fn judge(history: &History) -> Result<(), String> {
-    if history.may_be_distrusted {
+    if history.may_be_suspect {
         return Ok(());
     }
     let (newest, before) = history.failures.split_last().unwrap();

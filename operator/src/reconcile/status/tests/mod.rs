@@ -246,7 +246,7 @@ fn statusz(ordinal: usize, number: usize) -> PodStatus {
         config_error_since: None,
         ready: true,
         draining: false,
-        held_back: false,
+        kept_unready: false,
         state_file: None,
         upstreams: vec![up("dc1"), up("dc2")],
         relays: Vec::new(),

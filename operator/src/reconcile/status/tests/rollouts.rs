@@ -15,12 +15,12 @@ fn a_new_pod_has_one_minute_to_connect_to_its_peers() {
     check("after its minute", &joining.reconciled().after(1), "PeersConnected=False/Partitioned");
 }
 
-fn rollout_with_held_back_pod(server: UpstreamHealth) -> Case {
+fn rollout_with_pod_kept_unready(server: UpstreamHealth) -> Case {
     let rolling = (0..2).fold(Case::settled(), |case, pod| case.with_pod(pod, |it| it.revision = Some("old".into())));
     rolling.with_pod(2, |pod| {
         pod.ready = false;
         edit_answer(pod, |answer| {
-            answer.held_back = true;
+            answer.kept_unready = true;
             answer.upstreams = vec![server];
         });
     })
@@ -28,10 +28,10 @@ fn rollout_with_held_back_pod(server: UpstreamHealth) -> Case {
 
 #[test]
 fn a_pod_that_is_kept_unready_stalls_the_rollout_once_its_checks_have_failed() {
-    let starting = rollout_with_held_back_pod(UpstreamHealth { pending: true, ..up("dc1") });
+    let starting = rollout_with_pod_kept_unready(UpstreamHealth { pending: true, ..up("dc1") });
     check("its first checks", &starting, "Progressing=True/RollingUpdate");
 
-    let held = rollout_with_held_back_pod(down("dc1", UpstreamReason::TLSVerifyFailed, "correct tls.caFile first"));
+    let held = rollout_with_pod_kept_unready(down("dc1", UpstreamReason::TLSVerifyFailed, "correct tls.caFile first"));
     check("held back", &held, "Progressing=False/Stalled Available=True/PodsReady Ready=False/ConfigPending");
     let shown = message(&held, ConditionType::Progressing);
     for part in ["corp-2: kept unready", "evict", "requireDirectory", "dc1: correct tls.ca first"] {

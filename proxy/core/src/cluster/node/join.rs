@@ -81,7 +81,7 @@ impl Node {
         let keys = self.settings.keys;
         let has_everything = match self.joining.stage {
             JoinStage::Searching => {
-                let serving = self.members.iter().find_map(|member| member.owner_channel(&keys));
+                let serving = self.members.iter().find_map(|member| member.coordinator_channel(&keys));
                 if let Some(link) = serving {
                     return self.request_snapshot(step, link);
                 }
@@ -105,8 +105,11 @@ impl Node {
                 is_first_to_serve
             }
             JoinStage::Complete { from } => {
-                let second =
-                    self.members.iter().filter_map(|member| member.owner_channel(&keys)).find(|&link| link != from);
+                let second = self
+                    .members
+                    .iter()
+                    .filter_map(|member| member.coordinator_channel(&keys))
+                    .find(|&link| link != from);
                 if let Some(link) = second {
                     self.joining.stage = JoinStage::Comparing(link);
                     self.syncs.want(link);

@@ -6,10 +6,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use super::super::coordinators::Coordinator;
 use super::super::event::{LinkId, NodeEffect, Permission};
 use super::super::members::Beat;
 use super::super::message::{AskId, KeyId, LeaseAnswer, MemberPhase, Message, NodeId};
-use super::super::owners::Owner;
 use super::super::waiter::{PeerWaiter, Waiter};
 use super::{Node, NodeStep};
 use crate::store::{
@@ -31,7 +31,7 @@ pub(super) struct Leases {
 
 #[derive(Debug)]
 struct LeaseRequest {
-    owner: NodeId,
+    coordinator: NodeId,
     /// The name key as it was sent to the coordinator.
     name: NameKey,
     digest: Digest,
@@ -66,15 +66,15 @@ struct Grant {
 impl Leases {
     /// Records that `sender` sent a failure that a fact known here invalidates.
     pub(super) fn note_voided_failure(&mut self, sender: NodeId, digest: &Digest) {
-        for asked in self.asked.values_mut().filter(|asked| asked.owner == sender && asked.digest == *digest) {
+        for asked in self.asked.values_mut().filter(|asked| asked.coordinator == sender && asked.digest == *digest) {
             asked.is_voided = true;
         }
     }
 
     /// Lets sessions ask again if their coordinator is unreachable. Attempts that it granted are already in progress.
-    pub(super) fn on_owner_lost<S>(&mut self, step: &mut NodeStep<'_, S>, owner: NodeId) {
+    pub(super) fn on_coordinator_lost<S>(&mut self, step: &mut NodeStep<'_, S>, coordinator: NodeId) {
         self.asked.retain(|&ask, asked| {
-            let lost = asked.owner == owner;
+            let lost = asked.coordinator == coordinator;
             if lost && !asked.granted {
                 step.effects.push(NodeEffect::Permit { ask, permission: Permission::AskAgain });
             }
@@ -86,16 +86,17 @@ impl Leases {
 impl Node {
     /// Asks the coordinator of the name on behalf of a session.
     pub(super) fn request_lease<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, credential: &Credential) {
-        let permission = match self.owners.owner_of(credential) {
+        let permission = match self.coordinators.coordinator_of(credential) {
             // This node coordinates the name by now, and the session already holds a lease of this node's cache.
-            Owner::Myself => Permission::Free,
-            Owner::Other(owner) => match self.members.get(owner).and_then(|member| member.dialled) {
+            Coordinator::Myself => Permission::Free,
+            Coordinator::Other(coordinator) => match self.members.get(coordinator).and_then(|member| member.dialled) {
                 None => Permission::Unable,
                 Some(link) => {
-                    let shared = self.owners.shared(credential);
+                    let shared = self.coordinators.shared(credential);
                     let (name, digest) = (shared.name, shared.digest);
                     let known_purge = step.cache.shards().last_purge(&name, &digest);
-                    let asked = LeaseRequest { owner, name, digest, known_purge, granted: false, is_voided: false };
+                    let asked =
+                        LeaseRequest { coordinator, name, digest, known_purge, granted: false, is_voided: false };
                     self.leases.asked.insert(ask, asked);
                     // Send recent purges first. The user may have just set this password through this member, and a
                     // coordinator that does not know that yet would make the bind wait for the rejection of an attempt
@@ -114,12 +115,12 @@ impl Node {
 
     /// Withdraws the lease request of a session that no longer waits.
     pub(super) fn withdraw_request<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, timed_out: bool) {
-        let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
-        let Some(member) = self.members.get_mut(owner) else { return };
+        let Some(LeaseRequest { coordinator, .. }) = self.leases.asked.remove(&ask) else { return };
+        let Some(member) = self.members.get_mut(coordinator) else { return };
         let link = member.dialled;
         if timed_out && !std::mem::replace(&mut member.unresponsive, true) {
             // Until the member responds again, no session of this node waits for it.
-            self.recompute_owners(step);
+            self.recompute_coordinators(step);
         }
         if let Some(link) = link {
             self.send(step, vec![link], Message::Withdraw { ask });
@@ -128,8 +129,8 @@ impl Node {
 
     /// Reports the outcome of an attempt to the coordinator that granted it.
     pub(super) fn report_conclusion<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, conclusion: Conclusion) {
-        let Some(LeaseRequest { owner, .. }) = self.leases.asked.remove(&ask) else { return };
-        if let Some(link) = self.members.get(owner).and_then(|member| member.dialled) {
+        let Some(LeaseRequest { coordinator, .. }) = self.leases.asked.remove(&ask) else { return };
+        if let Some(link) = self.members.get(coordinator).and_then(|member| member.dialled) {
             self.send(step, vec![link], Message::Concluded { ask, conclusion });
         }
     }
@@ -138,12 +139,14 @@ impl Node {
     pub(super) fn on_lease_answer<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
-        owner: NodeId,
+        coordinator: NodeId,
         ask: AskId,
         answer: LeaseAnswer,
     ) {
         // An unknown request has been withdrawn, which the coordinator knows or will learn.
-        let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.owner == owner) else { return };
+        let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.coordinator == coordinator) else {
+            return;
+        };
         let permission = match answer {
             LeaseAnswer::Granted => {
                 asked.granted = true;
@@ -155,7 +158,7 @@ impl Node {
             LeaseAnswer::Verdict(verdict) => Permission::Verdict(verdict),
             // A member that is leaving announces that before it answers `Unable`, so the name has another coordinator
             // by now. Ask the new coordinator instead of going to the directory without a lease.
-            LeaseAnswer::Unable if !self.owners.has(owner) => Permission::AskAgain,
+            LeaseAnswer::Unable if !self.coordinators.has(coordinator) => Permission::AskAgain,
             LeaseAnswer::Unable => Permission::Unable,
         };
         if !matches!(permission, Permission::Granted | Permission::Waiting) {

@@ -21,10 +21,10 @@ mod tests;
 
 use std::time::Duration;
 
+use super::coordinators::Coordinators;
 use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
 use super::message::{FEATURES, Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, RESTORING};
-use super::owners::Owners;
 use super::waiter::Waiter;
 use crate::store::BindCache;
 use crate::time::Tick;
@@ -52,7 +52,7 @@ pub struct Node {
     settings: NodeSettings,
     phase: MemberPhase,
     members: Members,
-    owners: Owners,
+    coordinators: Coordinators,
     beat: Beat,
     clock: clock::Alignment,
     outbox: push::Outbox,
@@ -81,12 +81,12 @@ impl<S> NodeStep<'_, S> {
 impl Node {
     /// Returns a node that knows no other member yet.
     pub fn new(settings: NodeSettings) -> Self {
-        let owners = Owners::new(settings.node, [], settings.keys, false);
+        let coordinators = Coordinators::new(settings.node, [], settings.keys, false);
         Self {
             settings,
             phase: MemberPhase::Joining,
             members: Members::default(),
-            owners,
+            coordinators,
             beat: Beat::default(),
             clock: clock::Alignment::default(),
             outbox: push::Outbox::default(),
@@ -165,8 +165,8 @@ impl Node {
     }
 
     /// Returns the coordinators of names, as this node sees them now.
-    pub fn owners(&self) -> &Owners {
-        &self.owners
+    pub fn coordinators(&self) -> &Coordinators {
+        &self.coordinators
     }
 
     /// Returns the other members.
@@ -190,7 +190,7 @@ impl Node {
         self.align(step, hello.phase, hello.now);
         self.align_with_joiner(step, hello);
         step.effects.push(NodeEffect::MembersChanged);
-        self.recompute_owners(step);
+        self.recompute_coordinators(step);
         // The greeting was written before the connection counted as up, and may be outdated.
         self.send(step, vec![link], Message::Update { phase: self.phase, keys: self.settings.keys });
         if direction == Direction::Dialled {
@@ -207,7 +207,7 @@ impl Node {
         let Some((node, direction)) = self.members.unlinked(link, self.beat) else { return };
         self.forget_link(step, link, node, direction);
         step.effects.push(NodeEffect::MembersChanged);
-        self.recompute_owners(step);
+        self.recompute_coordinators(step);
     }
 
     /// Ends everything that depended on a connection that is gone.
@@ -216,7 +216,7 @@ impl Node {
         self.joining.forget(link);
         self.leaving.forget(link);
         match direction {
-            Direction::Dialled => self.leases.on_owner_lost(step, node),
+            Direction::Dialled => self.leases.on_coordinator_lost(step, node),
             Direction::Accepted => self.on_requester_lost(step, node),
         }
     }
@@ -226,7 +226,7 @@ impl Node {
         let (node, phase) = (member.node, member.phase);
         let shares_a_key = members::share_a_key(&self.settings.keys, &member.keys);
         if std::mem::take(&mut member.unresponsive) {
-            self.recompute_owners(step);
+            self.recompute_coordinators(step);
         }
         match message {
             // Greetings and introductions concern only the connections, and unknown messages are skipped.
@@ -300,7 +300,7 @@ impl Node {
         member.keys = keys;
         let channel = member.dialled;
         step.effects.push(NodeEffect::MembersChanged);
-        self.recompute_owners(step);
+        self.recompute_coordinators(step);
         let Some(channel) = channel else { return };
         if rotated {
             // With the new keys, the member may be able to use facts that it could not use before.
@@ -317,14 +317,14 @@ impl Node {
         self.settings.keys = keys;
         self.announce_phase(step);
         step.effects.push(NodeEffect::MembersChanged);
-        self.recompute_owners(step);
+        self.recompute_coordinators(step);
         self.sync_with_all_members();
     }
 
     /// Recomputes which members may coordinate names.
-    fn recompute_owners<S>(&mut self, step: &mut NodeStep<'_, S>) {
+    fn recompute_coordinators<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let keys = self.settings.keys;
-        let owners = || self.members.iter().filter(|member| member.owner_channel(&keys).is_some());
+        let coordinators = || self.members.iter().filter(|member| member.coordinator_channel(&keys).is_some());
         // During a key rotation, hash with the previous key until every member has the new one. Suspect members count
         // too: one may come back with a password change that it has hashed with the old key, which must match the
         // entries here.
@@ -334,8 +334,9 @@ impl Node {
         };
         let with_previous_key = self.members.iter().any(lags);
         step.cache.hasher().set_hash_with_previous_key(with_previous_key);
-        self.owners = Owners::new(self.settings.node, owners().map(|member| member.node), keys, with_previous_key);
-        step.effects.push(NodeEffect::OwnersChanged);
+        self.coordinators =
+            Coordinators::new(self.settings.node, coordinators().map(|member| member.node), keys, with_previous_key);
+        step.effects.push(NodeEffect::CoordinatorsChanged);
     }
 
     fn announce_phase<S>(&mut self, step: &mut NodeStep<'_, S>) {

@@ -120,7 +120,7 @@ impl Node {
             return;
         }
         let keys = self.settings.keys;
-        let links: Vec<LinkId> = self.members.iter().filter_map(|member| member.owner_channel(&keys)).collect();
+        let links: Vec<LinkId> = self.members.iter().filter_map(|member| member.coordinator_channel(&keys)).collect();
         if !links.is_empty() {
             let link = links[random.random_range(0..links.len())];
             self.syncs.wanted.entry(link).or_insert(Extent::Settled);

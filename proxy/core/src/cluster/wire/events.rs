@@ -46,7 +46,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
         EventKind::Named(_) => 2,
         EventKind::Succeeded { .. } => 3,
         EventKind::Failed(_) => 4,
-        EventKind::HeldBack { .. } => 5,
+        EventKind::Throttled { .. } => 5,
         EventKind::HoldBegan { .. } => 6,
         EventKind::ChangedUnseen(_) => 7,
         EventKind::FailuresForgotten => 8,
@@ -66,7 +66,7 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
             set(26, &password.0.to_le_bytes());
             set(34, &bits(version));
         }
-        EventKind::Failed(FailedAttempt { presented, .. }) | EventKind::HeldBack { presented, .. } => {
+        EventKind::Failed(FailedAttempt { presented, .. }) | EventKind::Throttled { presented, .. } => {
             let PresentedPassword { password, source, version, is_stale } = presented;
             set(26, &password.0.to_le_bytes());
             set(34, &bits(version));
@@ -83,14 +83,14 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
             set(48, &since.0.to_le_bytes());
             set(57, &guesses.to_le_bytes());
         }
-        EventKind::PreventedLock(PreventedLock { began, until, version, changed, stops_sources, has_stopped_all }) => {
+        EventKind::PreventedLock(PreventedLock { began, until, version, changed, blocks_sources, has_blocked_all }) => {
             set(26, &began.0.to_le_bytes());
             set(34, &bits(version));
-            set(46, &[u8::from(stops_sources), u8::from(has_stopped_all)]);
+            set(46, &[u8::from(blocks_sources), u8::from(has_blocked_all)]);
             set(48, &until.0.to_le_bytes());
             set(57, &time_bits(changed));
         }
-        EventKind::GuessingSource(GuessingSource { source, guesses, was_stopped }) => {
+        EventKind::GuessingSource(GuessingSource { source, guesses, was_blocked }) => {
             match source.counted_address() {
                 Some(address) => set(26, &octets(address)),
                 None => set(46, &[1]),
@@ -104,11 +104,11 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
                     None => set(42, &[1]),
                 }
             }
-            set(47, &[u8::from(was_stopped)]);
+            set(47, &[u8::from(was_blocked)]);
             set(56, &[guesses]);
         }
     }
-    if let EventKind::HeldBack { presented: _, tries } = kind {
+    if let EventKind::Throttled { presented: _, tries } = kind {
         set(56, &[tries]);
     }
     if let EventKind::Failed(FailedAttempt { presented: _, validity, until, level, spent, shown_by }) = kind {
@@ -145,7 +145,7 @@ pub(super) fn read(record: &[u8; RECORD_BYTES], tick: fn(u64) -> Tick) -> Option
             spent,
             shown_by: Some(ServerTag(short(61))).filter(|server| server.0 != 0),
         }),
-        5 => EventKind::HeldBack { presented, tries: record[56] },
+        5 => EventKind::Throttled { presented, tries: record[56] },
         6 => EventKind::HoldBegan { spent },
         7 => EventKind::ChangedUnseen(version?),
         8 => EventKind::FailuresForgotten,
@@ -162,12 +162,12 @@ pub(super) fn read(record: &[u8; RECORD_BYTES], tick: fn(u64) -> Tick) -> Option
             until: tick(long(48)),
             version,
             changed: time(57),
-            stops_sources: record[46] != 0,
-            has_stopped_all: record[47] != 0,
+            blocks_sources: record[46] != 0,
+            has_blocked_all: record[47] != 0,
         }),
         12 => {
             let source = read_source(record);
-            EventKind::GuessingSource(GuessingSource { source, guesses: record[56], was_stopped: record[47] != 0 })
+            EventKind::GuessingSource(GuessingSource { source, guesses: record[56], was_blocked: record[47] != 0 })
         }
         13 => EventKind::CounterReset,
         14 => EventKind::RefusedAtLock,
@@ -204,7 +204,7 @@ mod tests {
         let event = |address: &str, guesses| {
             let client = Source::from(address.parse::<IpAddr>().unwrap());
             let source = client.with_application(Some(ApplicationId::of("Webmail")));
-            let kind = EventKind::GuessingSource(GuessingSource { source, guesses, was_stopped: false });
+            let kind = EventKind::GuessingSource(GuessingSource { source, guesses, was_blocked: false });
             AccountEvent { at: Tick(10), kind }
         };
         let original = event("10.0.0.1", 2);
@@ -231,11 +231,11 @@ mod tests {
             until: Tick(7),
             version: PasswordVersion::from_bits(u64::MAX - 8),
             changed: count.newest_shown,
-            stops_sources: true,
-            has_stopped_all: false,
+            blocks_sources: true,
+            has_blocked_all: false,
         };
         let unread =
-            PreventedLock { version: None, changed: None, stops_sources: false, has_stopped_all: true, ..lock };
+            PreventedLock { version: None, changed: None, blocks_sources: false, has_blocked_all: true, ..lock };
         let mut kinds = vec![
             EventKind::Guesses(count),
             EventKind::Guesses(GuessCount { newest_shown: None, ..count }),
@@ -245,9 +245,9 @@ mod tests {
             EventKind::RefusedAtLock,
         ];
         let addresses = ["192.0.2.1", "2001:db8::1", "::"].map(|text| Source::from(text.parse::<IpAddr>().unwrap()));
-        for (source, was_stopped) in addresses.into_iter().chain([Source::local()]).zip([true, false, true, false]) {
+        for (source, was_blocked) in addresses.into_iter().chain([Source::local()]).zip([true, false, true, false]) {
             for source in [source, source.with_application(Some(ApplicationId::of("Webmail")))] {
-                kinds.push(EventKind::GuessingSource(GuessingSource { source, guesses: 3, was_stopped }));
+                kinds.push(EventKind::GuessingSource(GuessingSource { source, guesses: 3, was_blocked }));
             }
         }
         for kind in kinds {

@@ -63,7 +63,7 @@ impl Fingerprint {
             self.add(hash);
             self.times.extend(times);
         }
-        self.add(accounts.is_stop_check_due(ACCOUNT, now));
+        self.add(accounts.is_block_check_due(ACCOUNT, now));
         self.times.push(accounts.locked.since(ACCOUNT, now));
         for name in *NAME_KEYS {
             let entries = cache.explain(NameQuery::Keys(&[name]), now).into_iter().flat_map(|it| it.entries);
@@ -71,7 +71,7 @@ impl Fingerprint {
                 entries.map(|entry| (entry.digest.table_hash(), entry.hits.min(threshold))).collect();
             hits.sort_unstable();
             let read = accounts.last_read(&name);
-            self.add((hits, read.map(|it| (it.current_version, it.holds_stale_back, now.since(it.at).as_secs()))));
+            self.add((hits, read.map(|it| (it.current_version, it.throttles_stale, now.since(it.at).as_secs()))));
         }
     }
 }

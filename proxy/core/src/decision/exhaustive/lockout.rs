@@ -7,7 +7,7 @@ use super::promises::PAUSE;
 use super::site::{ModelLogin, ModelSite};
 use super::world::Action::{Change, Device, Flush, Guess, LockElsewhere, Pause, ResetCount, Unlock};
 use super::world::World;
-use super::{OWNER, PHONE, check, device, times};
+use super::{PHONE, USER, check, device, times};
 use crate::decision::step::Step;
 
 /// The initial password, the devices' passwords, a guess that an action sequence may have sent, and one that is never
@@ -63,7 +63,7 @@ fn old_passwords_cause_at_most_one_failure_when_a_lockout_ends() {
         check("the end of a lockout", |world| {
             let phones = [7, 8, 9].map(|password| Device { password, name: 0, source: password as u8, times: 1 });
             let cached = phones.into_iter().flat_map(|phone| [phone, ResetCount, Pause]);
-            let prologue = [OWNER].into_iter().chain(cached).chain([LockElsewhere, Pause]).collect();
+            let prologue = [USER].into_iter().chain(cached).chain([LockElsewhere, Pause]).collect();
             let actions = phones.into_iter().chain([Unlock]).map(|action| (action, 1)).collect();
             Some(World { has_soft_lockout, members: times(1, 2).into(), parallel: 3, prologue, actions, ..world })
         });

@@ -9,8 +9,8 @@
 //! * **C.** Stale passwords, and a source that keeps guessing, never use the last attempt.
 //! * **D.** Without soft lockout, an unknown password is always forwarded, and no password that a proxy without
 //!   `directory` would have rejected locks the account.
-//! * The user can log in whenever that would be possible without the proxy, and `explain` is accurate (`owner`).
-//! * An attacker checks no more passwords than the stated limit (`allowance`, `guesser`). The guess limit blocks the
+//! * The user can log in whenever that would be possible without the proxy, and `explain` is accurate (`user`).
+//! * An attacker checks no more passwords than the stated limit (`allowance`, `attacker`). The guess limit blocks the
 //!   user only if the account would be locked without the proxy, and never for the guesses of a single other address
 //!   (`twin`). That is the only exception to B and C.
 //! * At a locked account, the steps and the response do not depend on the password, and old passwords cause at most
@@ -20,16 +20,16 @@
 //! spaces.
 
 mod allowance;
+mod attacker;
 mod directory;
 mod fingerprint;
-mod guesser;
 mod limit;
 mod lockout;
-mod owner;
 mod promises;
 mod site;
 mod story;
 mod twin;
+mod user;
 mod walk;
 mod world;
 
@@ -37,12 +37,12 @@ use std::collections::BTreeMap;
 
 use self::directory::Distortion;
 use self::world::Action::{
-    self, Change, Device, FailureElsewhere, Flush, Guess, LongPause, Owner, Pause, ResetCount, Restart,
+    self, Change, Device, FailureElsewhere, Flush, Guess, LongPause, Pause, ResetCount, Restart, User,
 };
 use self::world::World;
 use crate::account::Kind;
 
-const OWNER: Action = Owner { name: 0, source: 1 };
+const USER: Action = User { name: 0, source: 1 };
 /// A device that sends the initially correct password, under the name of the last login.
 const PHONE: Action = Device { password: 0, name: 0, source: 1, times: 1 };
 
@@ -52,7 +52,7 @@ fn is_large() -> bool {
 
 /// One proxy with soft lockout, at which the user has logged in, and one bind at a time.
 fn base_world(kind: Kind, threshold: u32) -> World {
-    let (distortion, prologue, actions) = (Distortion::None, vec![OWNER], Vec::new());
+    let (distortion, prologue, actions) = (Distortion::None, vec![USER], Vec::new());
     World {
         kind,
         threshold,
@@ -68,11 +68,11 @@ fn base_world(kind: Kind, threshold: u32) -> World {
 
 /// Checks a scenario with each kind of directory and each threshold. `world` derives the scenario from the base
 /// configuration.
-fn check(name: &str, world: impl Fn(World) -> Option<World>) -> owner::Needed {
+fn check(name: &str, world: impl Fn(World) -> Option<World>) -> user::Needed {
     let all = Kind::ALL.iter().flat_map(|&kind| (2..=5).map(move |threshold| (kind, threshold)));
     let few = [(Kind::OpenLdap, 5), (Kind::ActiveDirectory, 4), (Kind::FreeIpa, 3)];
     let chosen = all.filter(|world| is_large() || few.contains(world));
-    let (mut worlds, mut states, mut broken, mut needed) = (0, 0, Vec::new(), owner::Needed::new());
+    let (mut worlds, mut states, mut broken, mut needed) = (0, 0, Vec::new(), user::Needed::new());
     let mut by_kind = BTreeMap::new();
     for world in chosen.filter_map(|(kind, threshold)| world(base_world(kind, threshold))) {
         worlds += 1;
@@ -105,7 +105,7 @@ fn promises_hold_when_the_password_changes_while_forgotten_devices_send_old_pass
     check("forgotten devices", |world| {
         let forgotten = |password| (Device { password, name: 1, source: password as u8, times: 1 }, 1);
         let mut actions = vec![forgotten(7), forgotten(8), (PHONE, times(1, 2)), (Change(1), 1), (Pause, 1)];
-        actions.extend([(Flush, times(0, 1)), (OWNER, times(0, 1))]);
+        actions.extend([(Flush, times(0, 1)), (USER, times(0, 1))]);
         Some(World { actions, ..world })
     });
 }
@@ -168,7 +168,7 @@ fn promises_hold_when_the_same_password_is_set_again() {
             (Change(0), 1),
             (Guess { source: 1 }, 2),
             (device(7, 1), times(1, 2)),
-            (OWNER, 1),
+            (USER, 1),
             (Pause, 1),
             (Flush, times(0, 1)),
         ];
@@ -187,7 +187,7 @@ fn promises_hold_with_three_members() {
 
 fn with_two_changes(world: World) -> World {
     let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
-    let others = [(Change(1), 1), (Change(2), 1), (OWNER, 1), (device(1, 1), 1), (Flush, times(0, 1))];
+    let others = [(Change(1), 1), (Change(2), 1), (USER, 1), (device(1, 1), 1), (Flush, times(0, 1))];
     World { actions: guesses.chain(others).collect(), ..world }
 }
 
@@ -216,7 +216,7 @@ fn promises_hold_if_a_password_change_looks_like_any_other_write() {
 fn promises_hold_if_the_change_time_is_written_after_the_directory_responds() {
     check("late dates", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
-        let actions = guesses.chain([(Change(1), 1), (OWNER, 2), (PHONE, 1), (Pause, times(0, 1))]).collect();
+        let actions = guesses.chain([(Change(1), 1), (USER, 2), (PHONE, 1), (Pause, times(0, 1))]).collect();
         at_389(World { prologue: Vec::new(), actions, ..world }, Distortion::LateDate)
     });
 }
@@ -252,7 +252,7 @@ fn promises_hold_for_parallel_binds_at_two_members() {
 fn promises_hold_for_parallel_binds_of_an_account_without_a_record() {
     check("first binds", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
-        let actions = guesses.chain([(Owner { name: 1, source: 1 }, 1)]).collect();
+        let actions = guesses.chain([(User { name: 1, source: 1 }, 1)]).collect();
         Some(World {
             members: times(1, 2).into(),
             parallel: times(2, 3) as usize,

@@ -59,7 +59,7 @@ pub(super) struct History {
     /// A login without an account read, well after the same password was set again.
     confirming_login: Option<ModelLogin>,
     /// How often each unknown password was throttled since the last login or change, up to twice.
-    held_back: BTreeMap<Password, u32>,
+    throttled: BTreeMap<Password, u32>,
     has_failed_elsewhere: bool,
     /// True if the last failure was that of [`Self::is_sent_unread`].
     was_sent_unread: bool,
@@ -161,7 +161,7 @@ impl History {
             // The password was throttled, and from then on the members read the account even before a known-good
             // password.
             self.undisturbed_login = None;
-            let times = self.held_back.entry(login.password).or_default();
+            let times = self.throttled.entry(login.password).or_default();
             *times = 2.min(*times + 1);
         }
         let tries: u32 = self.tries.iter().filter(|((of, ..), _)| *of == login.password).map(|(_, tries)| tries).sum();
@@ -190,9 +190,9 @@ impl History {
         self.undisturbed_login = is_right.then_some(login.password);
         if is_right {
             self.confirming_login = (is_unconfirmed && !self.is_change_fresh).then_some(login);
-            self.held_back.clear();
+            self.throttled.clear();
         }
-        self.held_back.remove(&login.password);
+        self.throttled.remove(&login.password);
         self.own_failures = if is_right { 0 } else { site.directory.threshold.min(self.own_failures + 1) };
         self.is_after_flush = false;
         if is_right {
@@ -219,7 +219,7 @@ impl History {
         self.wrong_at_unread_change.extend(wrong.map(|(password, _)| *password));
         self.second_chance(directory.threshold, ExpectedClass::Stale);
         (self.is_change_fresh, self.confirming_login) = (true, None);
-        self.held_back.clear();
+        self.throttled.clear();
         (self.has_attempt_of_change, self.is_after_flush) = (self.has_extra_attempt, false);
         if !directory.kind.keeps_failures_after_change() {
             self.own_failures = 0;
@@ -312,7 +312,7 @@ impl History {
             // is waiting for it.
             ExpectedClass::Former | ExpectedClass::Stale => {
                 let is_new_one_waiting =
-                    self.held_back.iter().any(|(it, times)| *times > 1 && self.class(*it) == ExpectedClass::New);
+                    self.throttled.iter().any(|(it, times)| *times > 1 && self.class(*it) == ExpectedClass::New);
                 (!self.is_after_flush || is_new_one_waiting) && !self.is_sent_unread(login.password)
             }
             ExpectedClass::New => self.is_untried(login.password) && self.failing.iter().any(is_guess),
@@ -334,7 +334,7 @@ pub(super) fn sends_new_password(site: &ModelSite, twin: Option<&Twin>) -> bool 
 
 /// The guess limit is the only exception to promises B and C, and only where the model without the proxy allows it.
 fn is_sent_or_excused(site: &mut ModelSite, login: ModelLogin, twin: Option<&Twin>) -> bool {
-    site.bind(login).is_some() || (site.was_stopped() && twin.is_some_and(|twin| twin.may_stop(login.source)))
+    site.bind(login).is_some() || (site.was_blocked() && twin.is_some_and(|twin| twin.may_block(login.source)))
 }
 
 /// The threshold minus a reserve of 2, which shrinks until two passwords can be tried.

@@ -12,7 +12,7 @@ use super::directory::{ACCOUNT, Distortion, ModelDirectory, Password};
 use crate::account::AccountId;
 use crate::decision::Accounts;
 use crate::decision::account_lock::AccountLock;
-use crate::decision::ask_owner::OwnerAnswer;
+use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::flow::{FirstLookup, Flow};
 use crate::decision::judge::{AccountView, Outlook};
 use crate::decision::login_queue::LoginRate;
@@ -194,8 +194,8 @@ impl ModelSite {
     }
 
     /// Returns true if `explain` at this member says that the source is blocked.
-    pub(super) fn is_said_to_be_stopped(&self, member: usize, source: u8) -> bool {
-        self.explain(member, |account| account.stop()).is_some_and(|stop| stop.applies_to(source_of(source)))
+    pub(super) fn is_said_to_be_blocked(&self, member: usize, source: u8) -> bool {
+        self.explain(member, |account| account.block()).is_some_and(|block| block.applies_to(source_of(source)))
     }
 
     fn explain<T>(&self, member: usize, ask: impl FnOnce(&AccountView<'_>) -> T) -> T {
@@ -245,8 +245,8 @@ impl ModelSite {
     }
 
     /// Returns true if the last rejected bind was rejected because its source is blocked.
-    pub(super) fn was_stopped(&self) -> bool {
-        self.last_reason() == Some(RefusalReason::Stopped)
+    pub(super) fn was_blocked(&self) -> bool {
+        self.last_reason() == Some(RefusalReason::Blocked)
     }
 
     pub(super) fn last_reason(&self) -> Option<RefusalReason> {
@@ -263,7 +263,7 @@ impl ModelSite {
         let source = source_of(login.source);
         match Flow::begin(&presented, &credential, source, self.protection.clone(), &mut out) {
             FirstLookup::Remembered(_) => self.refused.push(RefusedLogin { login, reason: None }),
-            FirstLookup::Stopped(_) => self.refused.push(RefusedLogin { login, reason: Some(RefusalReason::Stopped) }),
+            FirstLookup::Blocked(_) => self.refused.push(RefusedLogin { login, reason: Some(RefusalReason::Blocked) }),
             FirstLookup::Open(flow, step) => self.binds.push(OpenBind {
                 number,
                 login,
@@ -286,7 +286,7 @@ impl ModelSite {
             |other: &OpenBind, pause: &Duration| pause.is_zero() || !matches!(other.step, Step::Send { .. });
         match &bind.step {
             Step::AwaitIdentical(()) => bind.release.is_some(),
-            Step::AskOwner => !others.any(|other| {
+            Step::AskCoordinator => !others.any(|other| {
                 other.has_lease
                     && other.login.member != bind.login.member
                     && (other.login.name, other.login.password) == (bind.login.name, bind.login.password)
@@ -317,9 +317,9 @@ impl ModelSite {
         let (mut bind, mut sent) = (self.binds.remove(index), None);
         let happened = match bind.step {
             Step::AwaitIdentical(()) => StepResult::Released(bind.release.take()),
-            Step::AskOwner => {
+            Step::AskCoordinator => {
                 bind.has_lease = true;
-                StepResult::OwnerAnswered(OwnerAnswer::Go)
+                StepResult::CoordinatorAnswered(CoordinatorAnswer::Go)
             }
             Step::Lock { lock, after } => {
                 self.wait(after);

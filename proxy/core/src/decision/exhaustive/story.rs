@@ -6,14 +6,14 @@ use std::time::Duration;
 use bindproxy_config::SoftLockout;
 
 use super::allowance::Allowance;
+use super::attacker::{self, Manner};
 use super::directory::{ModelDirectory, Password, WINDOW};
 use super::fingerprint::Fingerprint;
-use super::guesser::{self, Manner};
 use super::lockout;
-use super::owner::{self, Needed};
 use super::promises::{History, PAUSE, sends_new_password};
 use super::site::{ModelLogin, ModelSite, RefusedLogin, Sent};
 use super::twin::Twin;
+use super::user::{self, Needed};
 use super::world::{Action, World};
 use crate::decision::step::{Protection, RefusalReason};
 
@@ -27,7 +27,7 @@ const LIMIT: &str = "the limit on guessing";
 /// The response that a client received.
 #[derive(Clone, Copy)]
 enum Heard {
-    Stopped,
+    Blocked,
     Other,
 }
 
@@ -90,7 +90,7 @@ impl StoryState {
         is_judged: bool,
     ) -> Option<&'static str> {
         let (login, times) = match action {
-            Action::Owner { name, source } => {
+            Action::User { name, source } => {
                 (ModelLogin { member, name, source, password: self.site.directory.right }, 1)
             }
             Action::Device { password, name, source, times } => (ModelLogin { member, name, source, password }, times),
@@ -193,7 +193,7 @@ impl StoryState {
                 return Some(LIMIT);
             }
             match self.bind(guess, is_judged) {
-                Ok(Heard::Stopped) => break,
+                Ok(Heard::Blocked) => break,
                 Ok(Heard::Other) => {}
                 Err(promise) => return Some(promise),
             }
@@ -223,7 +223,7 @@ impl StoryState {
     fn is_within_limit(&mut self, guesses: &[ModelLogin]) -> bool {
         let Some(allowance) = &mut self.allowance else { return true };
         let sites = self.without_directory.iter().chain([&self.site]);
-        allowance.take(sites.map(|site| guesser::checked(site, guesses)).max().unwrap_or_default())
+        allowance.take(sites.map(|site| attacker::checked(site, guesses)).max().unwrap_or_default())
     }
 
     pub(super) fn note_sent(&mut self, sent: Sent) {
@@ -271,9 +271,9 @@ impl StoryState {
         let reason = self.site.last_reason();
         self.note_refused();
         match reason {
-            Some(RefusalReason::Stopped) if self.without_directory.is_some() => return Err("D"),
+            Some(RefusalReason::Blocked) if self.without_directory.is_some() => return Err("D"),
             // These two rejections leave no record of the password at a member, so they are not added to the history.
-            Some(RefusalReason::Stopped) => return Ok(Heard::Stopped),
+            Some(RefusalReason::Blocked) => return Ok(Heard::Blocked),
             Some(RefusalReason::Sprayed) => return Ok(Heard::Other),
             Some(_) | None => {}
         }
@@ -310,9 +310,7 @@ impl StoryState {
             return (history.breaks_a(site) && !self.is_locked_elsewhere).then_some("A");
         }
         site.binds.is_empty().then(|| {
-            history
-                .broken_b(site, twin.as_ref())
-                .or_else(|| owner::broken_promise(history, site, twin.as_ref(), needed))
+            history.broken_b(site, twin.as_ref()).or_else(|| user::broken_promise(history, site, twin.as_ref(), needed))
         })?
     }
 

@@ -42,7 +42,7 @@ impl Twin {
     }
 
     /// Returns true if the account would be locked, and there have been enough guesses since to block this source.
-    pub(super) fn may_stop(&self, source: u8) -> bool {
+    pub(super) fn may_block(&self, source: u8) -> bool {
         let all = self.since_lock.values().map(BTreeSet::len).sum::<usize>() as u32;
         // The user's new password may be the third password from the user's source.
         let is_guessing = self.since_lock.get(&source).is_some_and(|passwords| passwords.len() >= 2);

@@ -2,8 +2,8 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use super::owner::Needed;
 use super::story::StoryState;
+use super::user::Needed;
 use super::world::{Action, World};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! The actions that may happen in a scenario.
 
+use super::attacker::Manner;
 use super::directory::{Distortion, Password};
-use super::guesser::Manner;
 use crate::account::Kind;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     /// The user sends the currently correct password.
-    Owner {
+    User {
         name: usize,
         source: u8,
     },

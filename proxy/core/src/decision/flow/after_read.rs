@@ -74,7 +74,7 @@ impl<D: Driver> FlowContext<'_, D> {
             Ruling::Send | Ruling::Refuse(_) if is_shadow => {
                 self.send(Forwarded { is_retry, ..self.forwarded(Some(read)) }, None)
             }
-            Ruling::Send if class == PasswordClass::Good => self.send_login(&record, read),
+            Ruling::Send if class == PasswordClass::KnownGood => self.send_login(&record, read),
             Ruling::Send => {
                 let unprotected = self.unprotected_attempt(&record, &read);
                 self.send(Forwarded { spent, is_stale, is_retry, ..self.forwarded(Some(read)) }, unprotected)
@@ -84,8 +84,8 @@ impl<D: Driver> FlowContext<'_, D> {
                 Reason::WouldLock | Reason::BudgetSpent | Reason::NotRepeated | Reason::WouldLeaveNoAttempt,
             ) => {
                 let verdict = self.remember_refusal(&evidence, is_stale, &read);
-                let reason = spent.map_or(RefusalReason::StillWrong, |spent| RefusalReason::HeldBack {
-                    began_at: self.record_as_held_back(record_key, record, password, is_stale, spent, &read),
+                let reason = spent.map_or(RefusalReason::StillWrong, |spent| RefusalReason::Throttled {
+                    began_at: self.record_as_throttled(record_key, record, password, is_stale, spent, &read),
                 });
                 self.refuse(verdict, reason)
             }

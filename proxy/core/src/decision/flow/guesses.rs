@@ -35,7 +35,7 @@ impl<D: Driver> FlowContext<'_, D> {
             return Vec::new();
         };
         let version = read.state().map(|state| state.password_version);
-        if !is_uncounted(record, password, version) || limit.has_held_back(password) {
+        if !is_uncounted(record, password, version) || limit.has_throttled(password) {
             return Vec::new();
         }
         let guess = Guess { member: self.cache.origin(), password: password.current, source: self.flow.source };

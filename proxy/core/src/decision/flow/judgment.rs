@@ -24,12 +24,12 @@ impl Judgment {
     #[inline]
     pub(super) fn update(&mut self, basis: Basis<'_>) {
         self.is_good = match basis {
-            Basis::LastLogin | Basis::Read(PasswordClass::Good) => true,
+            Basis::LastLogin | Basis::Read(PasswordClass::KnownGood) => true,
             Basis::Record(evidence) => evidence.is_good(),
-            Basis::Read(PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::New) => false,
+            Basis::Read(PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::Unknown) => false,
             // Only shadow mode sends this bind. If a password that was known-good before the read succeeds there, it
             // may have raced with a password change, and must not be recorded as known-good again.
-            Basis::Read(PasswordClass::Wrong) => self.is_good,
+            Basis::Read(PasswordClass::KnownBad) => self.is_good,
         };
     }
 

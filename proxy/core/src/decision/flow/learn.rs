@@ -10,7 +10,7 @@ use crate::account::decide::{Refused, Retention, WasRight};
 use crate::account::invisible::Sign;
 use crate::account::{AccountState, ClockSample, Lock, PasswordVersion};
 use crate::decision::accounts::{Found, Read};
-use crate::decision::ask_owner::RETRY_PAUSE;
+use crate::decision::ask_coordinator::RETRY_PAUSE;
 use crate::decision::step::{BindOutcome, Driver, FlowError, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::stats::lock_sightings::BindAtLock;

@@ -75,7 +75,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns the next step for a bind that has no valid read.
     pub(super) fn prepare_at_lockout(&mut self) -> Step<D::Ticket> {
-        self.flow.admission.judgment.update(Basis::Read(PasswordClass::New));
+        self.flow.admission.judgment.update(Basis::Read(PasswordClass::Unknown));
         let Some((account, _)) = account_of(self.driver, &self.flow.credential) else { return self.read_before() };
         let record_key = RecordKey::Account(account);
         self.select_record(record_key);
@@ -84,7 +84,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns the next step after a read that shows the lockout.
     pub(super) fn send_at_lockout(&mut self, record_key: RecordKey, record: &Record, read: Read) -> Step<D::Ticket> {
-        self.flow.admission.judgment.update(Basis::Read(PasswordClass::New));
+        self.flow.admission.judgment.update(Basis::Read(PasswordClass::Unknown));
         if let Some(step) = self.wait_at_lockout(record_key) {
             return step;
         }

@@ -11,7 +11,7 @@ use super::shadow::Shadow;
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
 use crate::account::decide::{self, CurrentVersion, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
-use crate::decision::ask_owner::OwnerAnswer;
+use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
 use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, StoredFailure, Verdict};
 use crate::time::Tick;
@@ -42,7 +42,7 @@ impl Flow {
         let passed = match first_screening(driver, credential, source, protection.guess_limit(), now) {
             Screening::Skipped => None,
             Screening::Passed(account, record, queue) => Some((account, record, queue)),
-            Screening::Stopped => return FirstLookup::Stopped(wrong_password(cache, credential, None)),
+            Screening::Blocked => return FirstLookup::Blocked(wrong_password(cache, credential, None)),
             Screening::Open(account) => {
                 let mut flow = Self::new(credential, source, protection);
                 let step = FlowContext { flow: &mut flow, driver, cache, accounts, now, out }
@@ -81,8 +81,8 @@ impl Flow {
             lease: None,
             place: None,
             spray_evidence: None,
-            new_stop: None,
-            was_held_back: false,
+            new_block: None,
+            was_throttled: false,
             has_waited_under_other_key: false,
             stage: Stage::Ended,
         })
@@ -191,13 +191,13 @@ impl<D: Driver> FlowContext<'_, D> {
         {
             return self.read(Stage::LookingForReset { verdict, sent }, Duration::ZERO);
         }
-        self.ask_owner().unwrap_or_else(|| self.admit())
+        self.ask_coordinator().unwrap_or_else(|| self.admit())
     }
 
     /// Returns the step that requests a lease, if another member coordinates the name. A password that logs in
     /// constantly skips this step, or each login of a busy service would wait for the previous one. During a lockout,
     /// every password skips it, or the coordinator would answer from its cache.
-    fn ask_owner(&mut self) -> Option<Step<D::Ticket>> {
+    fn ask_coordinator(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
         if !self.driver.is_owned_by_peer(credential)
             || self.flow.admission.is_locked_out
@@ -205,8 +205,8 @@ impl<D: Driver> FlowContext<'_, D> {
         {
             return None;
         }
-        self.flow.stage = Stage::AskingOwner;
-        Some(Step::AskOwner)
+        self.flow.stage = Stage::AskingCoordinator;
+        Some(Step::AskCoordinator)
     }
 
     pub(super) fn on_released(&mut self, release: Option<Release>) -> Step<D::Ticket> {
@@ -220,7 +220,7 @@ impl<D: Driver> FlowContext<'_, D> {
                 let Flow { credential, protection, admission, .. } = &mut *self.flow;
                 admission.is_locked_out =
                     admission.is_locked_out && is_locked(self.driver, credential, protection, self.now);
-                self.ask_owner().unwrap_or_else(|| self.after_waiting())
+                self.ask_coordinator().unwrap_or_else(|| self.after_waiting())
             }
         }
     }
@@ -257,7 +257,7 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn retry(&mut self) -> Step<D::Ticket> {
-        self.ask_owner().unwrap_or_else(|| self.after_waiting())
+        self.ask_coordinator().unwrap_or_else(|| self.after_waiting())
     }
 
     pub(super) fn refuse_if_still_wrong(
@@ -318,12 +318,12 @@ impl<D: Driver> FlowContext<'_, D> {
         None
     }
 
-    pub(super) fn on_owner_answered(&mut self, answer: OwnerAnswer) -> Step<D::Ticket> {
+    pub(super) fn on_coordinator_answered(&mut self, answer: CoordinatorAnswer) -> Step<D::Ticket> {
         match answer {
-            OwnerAnswer::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
-            OwnerAnswer::Verdict(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
-            OwnerAnswer::Busy => self.fail_after_wait(FlowError::OwnerUnreachable),
-            OwnerAnswer::TimedOut => self.fail_after_wait(FlowError::TimedOut),
+            CoordinatorAnswer::Go => self.refuse_if_failed_meanwhile().unwrap_or_else(|| self.after_waiting()),
+            CoordinatorAnswer::Verdict(verdict) => self.refuse(verdict, RefusalReason::Coalesced),
+            CoordinatorAnswer::Busy => self.fail_after_wait(FlowError::CoordinatorUnreachable),
+            CoordinatorAnswer::TimedOut => self.fail_after_wait(FlowError::TimedOut),
         }
     }
 
@@ -359,11 +359,11 @@ impl<D: Driver> FlowContext<'_, D> {
 /// known-good, and this name must not keep rejecting it until the next read.
 fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead> {
     let (cache, mut last) = (driver.cache(), driver.accounts().last_read(&credential.name)?);
-    if last.holds_stale_back
+    if last.throttles_stale
         && let Some((record_key, record)) = cache.record_of(credential)
     {
         let password = cache.hasher().password_tags(record_key, driver.request().secret);
-        last.holds_stale_back = record.good_password(password).is_none();
+        last.throttles_stale = record.good_password(password).is_none();
     }
     Some(last)
 }

@@ -41,7 +41,7 @@ use self::shadow::Shadow;
 pub use self::waits::{LOGIN_DRAIN_TIME, max_logins_in_flight};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
-use super::judge::Stop;
+use super::judge::Block;
 use super::login_queue::LoginRate;
 use super::step::{BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Slots, Step, StepResult};
 use super::unprotected::UnprotectedAttempt;
@@ -70,8 +70,8 @@ pub struct Flow {
     /// Held while the bind waits in a guess limit queue, and while other binds may have to wait there for it.
     place: Option<Place>,
     spray_evidence: Option<SprayEvidence>,
-    new_stop: Option<Box<Stop>>,
-    was_held_back: bool,
+    new_block: Option<Box<Block>>,
+    was_throttled: bool,
     /// True once the flow has given up its lease to an identical bind under the other hashing key.
     has_waited_under_other_key: bool,
     stage: Stage,
@@ -135,7 +135,7 @@ impl Admission {
 #[cfg_attr(test, derive(Clone))]
 enum Stage {
     AwaitingTurn(AccountId),
-    CheckingStop(AccountId),
+    CheckingBlock(AccountId),
     CountingFailedGuess(FlowError),
     AwaitingIdentical,
     Rechecking(CachedFailure),
@@ -143,7 +143,7 @@ enum Stage {
         verdict: Arc<Verdict>,
         sent: Tick,
     },
-    AskingOwner,
+    AskingCoordinator,
     AwaitingFirstRead,
     ReadingFirst,
     /// Holds the read that led to the lock, if reusing it may save another read.
@@ -194,7 +194,7 @@ pub enum FirstLookup<Ticket> {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
     /// The guess limit has blocked the source, which gets this answer regardless of the password.
-    Stopped(Arc<Verdict>),
+    Blocked(Arc<Verdict>),
     Open(Box<Flow>, Step<Ticket>),
 }
 
@@ -234,14 +234,14 @@ impl Flow {
             (Stage::AwaitingTurn(_) | Stage::AwaitingFirstRead, StepResult::Released(None)) => {
                 bind.fail(FlowError::TimedOut)
             }
-            (Stage::CheckingStop(account), StepResult::Read(read)) => bind.on_stop_checked(account, read.as_ref()),
+            (Stage::CheckingBlock(account), StepResult::Read(read)) => bind.on_block_checked(account, read.as_ref()),
             (Stage::CountingFailedGuess(error), StepResult::Read(read)) => bind.count_and_fail(error, read.as_ref()),
             (Stage::AwaitingIdentical, StepResult::Released(release)) => bind.on_released(release),
             (Stage::Rechecking(remembered), StepResult::Read(read)) => bind.on_rechecked(remembered, read.as_ref()),
             (Stage::LookingForReset { verdict, sent }, StepResult::Read(read)) => {
                 bind.on_looked_for_reset(verdict, sent, read.as_ref())
             }
-            (Stage::AskingOwner, StepResult::OwnerAnswered(answer)) => bind.on_owner_answered(answer),
+            (Stage::AskingCoordinator, StepResult::CoordinatorAnswered(answer)) => bind.on_coordinator_answered(answer),
             (Stage::AwaitingFirstRead, StepResult::Released(Some(Release::Turn))) => bind.after_first_read(),
             (Stage::ReadingFirst, StepResult::Read(Some(read))) => bind.on_first_read(read),
             (Stage::Locking(_), StepResult::Locked(result)) => bind.on_locked(result),
@@ -265,12 +265,12 @@ impl Flow {
             // that a new one fails to compile until it is handled.
             (
                 Stage::AwaitingTurn(_)
-                | Stage::CheckingStop(_)
+                | Stage::CheckingBlock(_)
                 | Stage::CountingFailedGuess(_)
                 | Stage::AwaitingIdentical
                 | Stage::Rechecking(_)
                 | Stage::LookingForReset { .. }
-                | Stage::AskingOwner
+                | Stage::AskingCoordinator
                 | Stage::AwaitingFirstRead
                 | Stage::ReadingFirst
                 | Stage::Locking(_)
@@ -306,8 +306,8 @@ impl Flow {
     }
 
     /// Returns the block that rejected this bind, if this is the first bind that it has rejected in the whole cluster.
-    pub fn new_stop(&self) -> Option<&Stop> {
-        self.new_stop.as_deref()
+    pub fn new_block(&self) -> Option<&Block> {
+        self.new_block.as_deref()
     }
 
     pub fn credential(&self) -> &Credential {
@@ -320,8 +320,8 @@ impl Flow {
     }
 
     /// Returns true if the flow has throttled the password: the directory has not rejected it, and it may be correct.
-    pub fn was_held_back(&self) -> bool {
-        self.was_held_back
+    pub fn was_throttled(&self) -> bool {
+        self.was_throttled
     }
 
     /// Returns what the bind has shown about its password, once the flow has ended.
@@ -426,13 +426,13 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(lease) = self.flow.lease.take() {
             self.out.add(self.cache.conclude(lease, Conclusion::Verdict(Arc::clone(&verdict)), self.now));
         }
-        self.flow.was_held_back = match reason {
-            RefusalReason::StillWrong | RefusalReason::Stopped => false,
+        self.flow.was_throttled = match reason {
+            RefusalReason::StillWrong | RefusalReason::Blocked => false,
             RefusalReason::NoAccount | RefusalReason::Sprayed => true,
-            RefusalReason::HeldBack { .. } => self.is_held_back_untried().unwrap_or(true),
-            RefusalReason::Coalesced => self.has_soft_lockout() && self.is_held_back_untried().unwrap_or(false),
+            RefusalReason::Throttled { .. } => self.is_throttled_untried().unwrap_or(true),
+            RefusalReason::Coalesced => self.has_soft_lockout() && self.is_throttled_untried().unwrap_or(false),
         };
-        if matches!(reason, RefusalReason::HeldBack { .. } | RefusalReason::NoAccount) {
+        if matches!(reason, RefusalReason::Throttled { .. } | RefusalReason::NoAccount) {
             self.flow.spray_evidence =
                 self.driver.sprays().and_then(|_| self.evidence_of_guess(self.flow.admission.is_account_locked));
         }

@@ -36,7 +36,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let Some(state) = read.state() else { return verdict };
         self.out.effects.extend(self.cache.link_names(credential.name, state, now));
         if is_stale {
-            self.accounts.hold_stale_back(&credential.name);
+            self.accounts.throttle_stale(&credential.name);
             if let Some((at, failed)) = evidence.failure() {
                 let ended = (at, FailedAttempt { until: now, ..failed });
                 let version = Some(decide::for_ttl(state.password_version));
@@ -48,7 +48,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Counts a throttled password, and records it so that its next attempt is recognized as a repetition. Returns
     /// `spent` if it is the first password that is throttled at this failure count.
-    pub(super) fn record_as_held_back(
+    pub(super) fn record_as_throttled(
         &mut self,
         record_key: RecordKey,
         record: Arc<Record>,
@@ -68,14 +68,14 @@ impl<D: Driver> FlowContext<'_, D> {
         if began_at.is_some() {
             self.add_event(record_key, EventKind::HoldBegan { spent }, self.now);
         }
-        self.add_event(record_key, EventKind::HeldBack { presented, tries }, self.now);
+        self.add_event(record_key, EventKind::Throttled { presented, tries }, self.now);
         began_at
     }
 
     /// Returns whether a throttled password is still untried, or `None` if the record does not show it as throttled. It
     /// is not untried if it has failed since it was throttled, or since the last change, like a phone's password that
     /// is throttled after its TTL.
-    pub(super) fn is_held_back_untried(&self) -> Option<bool> {
+    pub(super) fn is_throttled_untried(&self) -> Option<bool> {
         let selected = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = selected.or_else(|| Some(self.cache.record_of(&self.flow.credential)?.0))?;
         let record = self.cache.record(record_key);

@@ -10,7 +10,7 @@ use super::{Flow, FlowContext, Stage, waiter};
 use crate::account::AccountId;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Read, Threshold};
-use crate::decision::judge::{GuessLimit, StoppedBind, is_uncounted};
+use crate::decision::judge::{BindOfBlockedSource, GuessLimit, is_uncounted};
 use crate::decision::step::{Driver, RefusalReason, Step};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::store::guess_queue::{Awaited, LockedQueue};
@@ -24,7 +24,7 @@ pub(super) enum Screening<'a, W> {
     Skipped,
     Passed(AccountId, Arc<Record>, LockedQueue<'a, W>),
     /// The source is blocked, and nothing needs to be read or reported.
-    Stopped,
+    Blocked,
     /// The quick check is not enough: see [`FlowContext::screen`].
     Open(AccountId),
 }
@@ -47,8 +47,10 @@ pub(super) fn first_screening<'a, D: Driver>(
 ) -> Screening<'a, D::Waiter> {
     let Some(extra) = extra else { return Screening::Skipped };
     let Some((account, record)) = account_of(driver, credential) else { return Screening::Skipped };
-    match stopped_bind(&record, extra, source, now) {
-        Some(StoppedBind { first: None }) if !driver.accounts().is_stop_check_due(account, now) => Screening::Stopped,
+    match blocked_bind(&record, extra, source, now) {
+        Some(BindOfBlockedSource { first: None }) if !driver.accounts().is_block_check_due(account, now) => {
+            Screening::Blocked
+        }
         Some(_) => Screening::Open(account),
         None if is_first_read_awaited(driver, credential) => Screening::Skipped,
         None => {
@@ -59,9 +61,9 @@ pub(super) fn first_screening<'a, D: Driver>(
 }
 
 #[inline]
-fn stopped_bind(record: &Record, extra: u32, source: Source, now: Tick) -> Option<StoppedBind> {
+fn blocked_bind(record: &Record, extra: u32, source: Source, now: Tick) -> Option<BindOfBlockedSource> {
     record.prevented_lock()?;
-    GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stopped_bind(source)
+    GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.blocked_bind(source)
 }
 
 /// Returns true if binds of this name still queue behind the read that has found its account. A later bind joins that
@@ -86,9 +88,9 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
 pub(super) fn needs_place<D: Driver>(driver: &D, flow: &Flow, account: AccountId, record: &Record) -> bool {
     let credential = &flow.credential;
     if flow.admission.is_locked_out {
-        return can_be_stopped(driver, credential);
+        return can_be_blocked(driver, credential);
     }
-    if driver.cache().shards().is_last_good(credential) || !can_be_stopped(driver, credential) {
+    if driver.cache().shards().is_last_good(credential) || !can_be_blocked(driver, credential) {
         return false;
     }
     is_new_guess(record, driver.cache().hasher().password_tags(RecordKey::Account(account), driver.request().secret))
@@ -101,7 +103,7 @@ fn is_new_guess(record: &Record, password: PasswordTags) -> bool {
 }
 
 /// Returns false for an account that is known never to be locked. Guesses must not delay its logins.
-fn can_be_stopped<D: Driver>(driver: &D, credential: &Credential) -> bool {
+fn can_be_blocked<D: Driver>(driver: &D, credential: &Credential) -> bool {
     driver.accounts().last_read(&credential.name).is_none_or(|read| read.threshold != Threshold::NeverLocks)
 }
 
@@ -113,11 +115,11 @@ impl<D: Driver> FlowContext<'_, D> {
             return None;
         }
         let record = self.cache.record(RecordKey::Account(account));
-        if let Some(stopped) = stopped_bind(&record, extra, self.flow.source, self.now) {
+        if let Some(blocked) = blocked_bind(&record, extra, self.flow.source, self.now) {
             drop(record);
-            return Some(self.stop(account, stopped, read));
+            return Some(self.block(account, blocked, read));
         }
-        if can_be_stopped(self.driver, &self.flow.credential)
+        if can_be_blocked(self.driver, &self.flow.credential)
             && let Some(step) = self.wait_for_turn(account, Awaited::Guesses)
         {
             return Some(step);
@@ -139,8 +141,8 @@ impl<D: Driver> FlowContext<'_, D> {
         let (AccountLock::Budget(record_key), None) = (lock, &self.flow.place) else { return None };
         self.flow.protection.guess_limit()?;
         let credential = &self.flow.credential;
-        let is_stoppable = account_of(self.driver, credential).is_some() && can_be_stopped(self.driver, credential);
-        if is_stoppable || self.flow.admission.is_locked_out {
+        let is_blockable = account_of(self.driver, credential).is_some() && can_be_blocked(self.driver, credential);
+        if is_blockable || self.flow.admission.is_locked_out {
             return None;
         }
         // Without an earlier login, no password is known-good, and the correct one queues like the others.
@@ -193,31 +195,31 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Rejects the bind of a blocked source, or reads its account first. A password change ends the prevented lockout,
     /// and only a read reveals it.
-    fn stop(&mut self, account: AccountId, stopped: StoppedBind, read: AccountRead) -> Step<D::Ticket> {
+    fn block(&mut self, account: AccountId, blocked: BindOfBlockedSource, read: AccountRead) -> Step<D::Ticket> {
         if read == AccountRead::Fresh {
-            self.accounts.note_stop_check(account, self.flow.protection.reread_after.unwrap_or_default(), self.now);
-        } else if self.accounts.is_stop_check_due(account, self.now) {
-            if let Some(step) = self.wait_for_turn(account, Awaited::StopCheck) {
+            self.accounts.note_block_check(account, self.flow.protection.reread_after.unwrap_or_default(), self.now);
+        } else if self.accounts.is_block_check_due(account, self.now) {
+            if let Some(step) = self.wait_for_turn(account, Awaited::BlockCheck) {
                 return step;
             }
             // Another thread may have finished its read and left the queue since the first look.
-            if self.accounts.is_stop_check_due(account, self.now) {
-                self.flow.stage = Stage::CheckingStop(account);
+            if self.accounts.is_block_check_due(account, self.now) {
+                self.flow.stage = Stage::CheckingBlock(account);
                 return Step::Read { after: Duration::ZERO, is_needed: false };
             }
         }
         let record_key = RecordKey::Account(account);
-        if let Some(effect) = stopped.first.and_then(|event| self.cache.add_event(record_key, event.kind, event.at)) {
+        if let Some(effect) = blocked.first.and_then(|event| self.cache.add_event(record_key, event.kind, event.at)) {
             self.out.effects.push(effect);
             let record = self.cache.record(record_key);
-            self.flow.new_stop = self.limit(&record, None).and_then(|limit| limit.stop()).map(Box::new);
+            self.flow.new_block = self.limit(&record, None).and_then(|limit| limit.block()).map(Box::new);
         }
         // An identical bind from another source must not get this answer, so the lease ends without one.
         self.flow.abandon(self.cache, self.now, self.out);
-        Step::Refuse { verdict: self.refusal(None), reason: RefusalReason::Stopped }
+        Step::Refuse { verdict: self.refusal(None), reason: RefusalReason::Blocked }
     }
 
-    pub(super) fn on_stop_checked(&mut self, account: AccountId, read: Option<&Read>) -> Step<D::Ticket> {
+    pub(super) fn on_block_checked(&mut self, account: AccountId, read: Option<&Read>) -> Step<D::Ticket> {
         let Some((read, state)) = read.zip(read.and_then(Read::state)) else {
             return self.screen_and_go_on(account, AccountRead::Fresh);
         };

@@ -41,9 +41,9 @@ impl<D: Driver> FlowContext<'_, D> {
         let is_good = match class {
             // The ruling on a known-bad password does not depend on the account's budget, so no other bind can change
             // it.
-            PasswordClass::Wrong => return None,
-            PasswordClass::Good => true,
-            PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::New => false,
+            PasswordClass::KnownBad => return None,
+            PasswordClass::KnownGood => true,
+            PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::Unknown => false,
         };
         let has_soft_lockout = self.has_soft_lockout();
         // A known-good password proceeds without the read, so that a slow directory does not keep the user out. With

@@ -44,7 +44,7 @@ pub(super) enum AttemptsLeft {
     /// Every unknown password is forwarded.
     Free,
     /// The last attempt of the budget, or the one that a change or a flush has added.
-    OneForOwner,
+    OneForUser,
     /// The budget is spent, but not by the members alone.
     SpentElsewhere,
     /// The members have forwarded a whole budget of failures themselves.
@@ -85,7 +85,7 @@ impl Budget<'_> {
             spent < self.size() || self.has_extra_attempt() || self.has_held_long_enough(spent)
         };
         if has_attempt {
-            AttemptsLeft::OneForOwner
+            AttemptsLeft::OneForUser
         } else if self.count.forwarded() < self.size() {
             AttemptsLeft::SpentElsewhere
         } else {
@@ -138,7 +138,7 @@ impl Budget<'_> {
         let is_unused = record.last_success().max(self.last_failure()) < Some(flushed);
         let is_waiting =
             |held: HeldPassword| !held.presented.is_stale && held.tries > 1 && self.is_since_change(&held.presented);
-        let mut held_since_login = record.held_back().take_while(|held| Some(held.at) > record.last_success());
+        let mut held_since_login = record.throttled().take_while(|held| Some(held.at) > record.last_success());
         now < flushed.after(FLUSH_ATTEMPT_LIFETIME)
             && is_unused
             && self.is_flush_after_change(flushed, state, password)
@@ -253,13 +253,13 @@ impl Budget<'_> {
         // With a short lockout duration, wait at most half of it. Otherwise, the user would wait longer here than for a
         // real lockout.
         let lately = policy.lockout.map_or(GUESSING_ENDS_AFTER, |lock_time| GUESSING_ENDS_AFTER.min(lock_time / 2));
-        if record.held_back().take_while(|held| now < held.at.after(lately)).any(is_guess) {
+        if record.throttled().take_while(|held| now < held.at.after(lately)).any(is_guess) {
             return true;
         }
         // Passwords from a blocked source are not recorded as throttled, so check for a recent block too. Otherwise,
         // that source's next guess would take the attempt that a flush or the end of the lockout duration grants to the
         // user.
-        if self.limit.is_some_and(|limit| limit.has_stopped_within(source, lately)) {
+        if self.limit.is_some_and(|limit| limit.has_blocked_within(source, lately)) {
             return true;
         }
         let renewed = record.last_success().max(self.flushed_at);

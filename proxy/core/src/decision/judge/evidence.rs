@@ -204,6 +204,6 @@ pub(super) fn is_held_as_stale(held: PresentedPassword, state: Option<&AccountSt
 /// Returns how often a password has been sent. It is a lower bound, because each member counts only its own cache hits.
 pub(in crate::decision) fn tries(record: &Record, password: PasswordTags, hits: u32) -> u32 {
     let failures = record.failures().filter(|(_, failed)| password.has(failed.presented.password)).count() as u32;
-    let held_back = record.held(password).map_or(0, |held| held.tries);
-    hits.saturating_add(failures).saturating_add(held_back.into())
+    let throttled = record.held(password).map_or(0, |held| held.tries);
+    hits.saturating_add(failures).saturating_add(throttled.into())
 }

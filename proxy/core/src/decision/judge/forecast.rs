@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::budget::{Budget, RETRY_RESERVE};
 use super::evidence::{Evidence, NameMemory, time_since_change};
-use super::limit::{GuessLimit, Stop};
+use super::limit::{Block, GuessLimit};
 use super::spent::FailureCount;
 use super::{Guard, PasswordClass, Reason, Ruling, classify, rule};
 use crate::account::{LockoutPolicy, PasswordChange};
@@ -16,7 +16,7 @@ use crate::time::Tick;
 
 /// Limits the throttled passwords that are examined: an attack leaves a thousand guesses in the record, and judging
 /// each one involves all the others.
-const MAX_HELD_BACK: usize = 32;
+const MAX_THROTTLED: usize = 32;
 /// Tags are hashes, so no real password or source has these values.
 pub(super) const UNKNOWN_PASSWORD: PasswordTag = PasswordTag(0);
 pub(super) const UNKNOWN_SOURCE: SourceTag = SourceTag(0);
@@ -86,8 +86,8 @@ impl Ruling {
 
 impl<'a> AccountView<'a> {
     /// Returns the blocked sources, from which every password is rejected.
-    pub fn stop(&self) -> Option<Stop> {
-        self.limit(self.record.failures_forgotten_at())?.stop()
+    pub fn block(&self) -> Option<Block> {
+        self.limit(self.record.failures_forgotten_at())?.block()
     }
 
     fn limit(&self, flushed_at: Option<Tick>) -> Option<GuessLimit<'a>> {
@@ -115,7 +115,7 @@ impl<'a> AccountView<'a> {
         let record = self.record;
         let failed = record.failures().rev().map(|(_, failed)| failed.presented);
         let tried: Vec<PresentedPassword> =
-            record.held_back().take(MAX_HELD_BACK).map(|held| held.presented).chain(failed).collect();
+            record.throttled().take(MAX_THROTTLED).map(|held| held.presented).chain(failed).collect();
         let mut known: Vec<KnownPassword> = Vec::new();
         for password in record.successes().chain(tried.iter().map(|it| it.password)) {
             if known.iter().all(|it| it.password != password) {
@@ -206,14 +206,14 @@ impl KnownPassword {
     /// Returns true if the password is rejected because of what is known about it. An unknown password is treated like
     /// [`Forecast::unknown`].
     pub fn is_refused(&self) -> bool {
-        self.outlook.class != PasswordClass::New && self.outlook.now != Ruling::Send
+        self.outlook.class != PasswordClass::Unknown && self.outlook.now != Ruling::Send
     }
 }
 
 impl Forecast {
     /// Returns the rejected passwords of which one may be correct, because no other password is known to be correct.
     pub fn refused_candidates(&self) -> impl Iterator<Item = &KnownPassword> {
-        let has_good_one = self.known.iter().any(|it| it.outlook.class == PasswordClass::Good);
+        let has_good_one = self.known.iter().any(|it| it.outlook.class == PasswordClass::KnownGood);
         self.known.iter().filter(move |it| it.is_refused() && !has_good_one)
     }
 }

@@ -9,17 +9,17 @@
 use std::time::Duration;
 
 use super::spent::FailureCount;
-use crate::account::guess_rate::GUESSES_OF_GUESSER;
+use crate::account::guess_rate::GUESSES_OF_ATTACKER;
 use crate::account::{AccountState, DirectoryTime, PasswordVersion};
 use crate::store::record::{AccountEvent, EventKind, GuessCount, GuessingSource, PreventedLock, Record, SourceTag};
 use crate::store::{Origin, PasswordTag, PasswordTags, Source};
 use crate::time::Tick;
 
-impl Stop {
+impl Block {
     /// Returns the block according to the record alone. A read of the account may show that a new password has ended
     /// it.
     pub fn without_read(record: &Record, extra: u32, now: Tick) -> Option<Self> {
-        GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.stop()
+        GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.block()
     }
 }
 
@@ -38,8 +38,8 @@ pub(in crate::decision) struct GuessLimit<'a> {
 
 /// The blocked sources of an account, which get "wrong password" for every password.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stop {
-    pub sources: StoppedSources,
+pub struct Block {
+    pub sources: BlockedSources,
     /// The end of the prevented lockout.
     pub until: Tick,
     /// The number of guesses since the prevented lockout began.
@@ -47,7 +47,7 @@ pub struct Stop {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StoppedSources {
+pub enum BlockedSources {
     All,
     /// The guessing sources; never empty. A client of a named application stands for all its clients, and any other
     /// IPv6 address for its /64.
@@ -56,7 +56,7 @@ pub enum StoppedSources {
 
 /// A bind whose source is blocked.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::decision) struct StoppedBind {
+pub(in crate::decision) struct BindOfBlockedSource {
     /// Set for the first blocked bind, which is reported. This event tells all members not to report later ones.
     pub first: Option<AccountEvent>,
 }
@@ -69,11 +69,11 @@ pub(in crate::decision) struct Guess {
     pub source: Source,
 }
 
-impl Stop {
+impl Block {
     pub fn applies_to(&self, source: Source) -> bool {
         match &self.sources {
-            StoppedSources::All => true,
-            StoppedSources::Guessing(sources) => sources.iter().any(|stopped| stopped.tag() == source.tag()),
+            BlockedSources::All => true,
+            BlockedSources::Guessing(sources) => sources.iter().any(|blocked| blocked.tag() == source.tag()),
         }
     }
 }
@@ -122,7 +122,7 @@ impl GuessLimit<'_> {
             return false;
         }
         let (version, _) = self.newest_version();
-        version != lock.version || lock.stops_sources != self.can_stop_sources()
+        version != lock.version || lock.blocks_sources != self.can_block_sources()
     }
 
     /// Returns the password version of the read with the time of its change, or those of the last prevented lockout if
@@ -140,7 +140,7 @@ impl GuessLimit<'_> {
 
     /// Returns true if the directory is known to lock the account. For the root DN or an exempt service account it may
     /// not, and an attacker must not be able to halt an application by typing the name of its account.
-    fn can_stop_sources(&self) -> bool {
+    fn can_block_sources(&self) -> bool {
         self.state.is_some_and(|state| !state.policy.is_exempt())
     }
 
@@ -168,45 +168,49 @@ impl GuessLimit<'_> {
     }
 
     /// Returns the sources that are blocked.
-    pub fn stop(&self) -> Option<Stop> {
-        let (_, lock) = self.lock().filter(|(_, lock)| lock.stops_sources)?;
+    pub fn block(&self) -> Option<Block> {
+        let (_, lock) = self.lock().filter(|(_, lock)| lock.blocks_sources)?;
         let guesses = self.guesses_in(&lock);
         if guesses >= self.extra {
-            return Some(Stop { sources: StoppedSources::All, until: lock.until, guesses });
+            return Some(Block { sources: BlockedSources::All, until: lock.until, guesses });
         }
-        let stopped = self.record.guessing_sources(&lock).filter(|(_, it)| self.is_stopped_alone(it, guesses));
-        let sources: Vec<Source> = stopped.map(|(_, guessing)| guessing.source).collect();
-        (!sources.is_empty()).then_some(Stop { sources: StoppedSources::Guessing(sources), until: lock.until, guesses })
+        let blocked = self.record.guessing_sources(&lock).filter(|(_, it)| self.is_blocked_alone(it, guesses));
+        let sources: Vec<Source> = blocked.map(|(_, guessing)| guessing.source).collect();
+        (!sources.is_empty()).then_some(Block {
+            sources: BlockedSources::Guessing(sources),
+            until: lock.until,
+            guesses,
+        })
     }
 
     /// Returns `None` unless this source is blocked. It does not allocate.
     #[inline]
-    pub fn stopped_bind(&self, source: Source) -> Option<StoppedBind> {
-        let (at, lock) = self.lock().filter(|(_, lock)| lock.stops_sources)?;
+    pub fn blocked_bind(&self, source: Source) -> Option<BindOfBlockedSource> {
+        let (at, lock) = self.lock().filter(|(_, lock)| lock.blocks_sources)?;
         let guesses = self.guesses_in(&lock);
         // The new event is dated immediately after the one that it replaces. So two members write the same event, and
         // it cannot replace the later event of a prevented lockout that has ended in the meantime.
         let (at, kind, is_known) = if guesses >= self.extra {
-            (at, EventKind::PreventedLock(PreventedLock { has_stopped_all: true, ..lock }), lock.has_stopped_all)
+            (at, EventKind::PreventedLock(PreventedLock { has_blocked_all: true, ..lock }), lock.has_blocked_all)
         } else {
             let guessing = self.record.guessing_source(&lock, source.tag());
-            let (at, guessing) = guessing.filter(|(_, guessing)| self.is_stopped_alone(guessing, guesses))?;
-            (at, EventKind::GuessingSource(GuessingSource { was_stopped: true, ..guessing }), guessing.was_stopped)
+            let (at, guessing) = guessing.filter(|(_, guessing)| self.is_blocked_alone(guessing, guesses))?;
+            (at, EventKind::GuessingSource(GuessingSource { was_blocked: true, ..guessing }), guessing.was_blocked)
         };
-        Some(StoppedBind { first: (!is_known).then_some(AccountEvent { at: at.next(), kind }) })
+        Some(BindOfBlockedSource { first: (!is_known).then_some(AccountEvent { at: at.next(), kind }) })
     }
 
     /// Blocking the attacker's source at half of the guess limit keeps the other half from being used. So the user
     /// loses access to the attacked mail server, but not to the VPN or the wiki.
-    fn is_stopped_alone(&self, guessing: &GuessingSource, guesses: u32) -> bool {
-        guesses >= self.extra / 2 && guessing.guesses >= GUESSES_OF_GUESSER
+    fn is_blocked_alone(&self, guessing: &GuessingSource, guesses: u32) -> bool {
+        guesses >= self.extra / 2 && guessing.guesses >= GUESSES_OF_ATTACKER
     }
 
     /// Returns true if this source has guessed, and was blocked until less than `time` ago.
-    pub(super) fn has_stopped_within(&self, source: SourceTag, time: Duration) -> bool {
+    pub(super) fn has_blocked_within(&self, source: SourceTag, time: Duration) -> bool {
         let Some((_, lock)) = self.record.prevented_lock() else { return false };
         let Some((_, guessing)) = self.record.guessing_source(&lock, source) else { return false };
-        (guessing.was_stopped || lock.has_stopped_all) && self.now < self.end_of(&lock).after(time)
+        (guessing.was_blocked || lock.has_blocked_all) && self.now < self.end_of(&lock).after(time)
     }
 
     /// Returns true if this password has been throttled during the current prevented lockout, so that it is not counted
@@ -214,7 +218,7 @@ impl GuessLimit<'_> {
     ///
     /// A change would have ended the prevented lockout, so another version only means that a replica is behind. If each
     /// switch between the two servers counted, a phone with one old password would get its address blocked.
-    pub fn has_held_back(&self, password: PasswordTags) -> bool {
+    pub fn has_throttled(&self, password: PasswordTags) -> bool {
         let Some(((_, lock), held)) = self.lock().zip(self.record.held(password)) else { return false };
         held.at > lock.began && self.record.last_unseen_change() <= Some(held.at)
     }
@@ -222,7 +226,7 @@ impl GuessLimit<'_> {
     /// Returns true if no more passwords may be throttled, because the attacker cannot be blocked. The directory then
     /// decides, as it does without the proxy.
     pub fn leaves_it_to_directory(&self) -> bool {
-        self.lock().is_some_and(|(_, lock)| !lock.stops_sources && self.guesses_in(&lock) >= self.extra / 2)
+        self.lock().is_some_and(|(_, lock)| !lock.blocks_sources && self.guesses_in(&lock) >= self.extra / 2)
     }
 
     /// Returns the event by which all members learn what this read has shown: that the prevented lockout is over, or
@@ -279,8 +283,8 @@ impl GuessLimit<'_> {
             until: began.after(failures.policy.prevented_lock_time()),
             version,
             changed,
-            stops_sources: self.can_stop_sources(),
-            has_stopped_all: false,
+            blocks_sources: self.can_block_sources(),
+            has_blocked_all: false,
         };
         let at = self.record.prevented_lock().map_or(began, |(earlier, _)| began.max(earlier.next()));
         let event = AccountEvent { at, kind: EventKind::PreventedLock(lock) };
@@ -310,10 +314,10 @@ impl GuessLimit<'_> {
     fn raised_source(&self, source: Source, lock: &PreventedLock, more: u8) -> Option<AccountEvent> {
         let known = self.record.guessing_source(lock, source.tag());
         let (at, earlier) = known.map_or((lock.began, 0), |(at, guessing)| (at, guessing.guesses));
-        if earlier >= GUESSES_OF_GUESSER {
+        if earlier >= GUESSES_OF_ATTACKER {
             return None;
         }
-        let kind = EventKind::GuessingSource(GuessingSource { source, guesses: earlier + more, was_stopped: false });
+        let kind = EventKind::GuessingSource(GuessingSource { source, guesses: earlier + more, was_blocked: false });
         Some(AccountEvent { at: self.now.max(at.next()), kind })
     }
 }

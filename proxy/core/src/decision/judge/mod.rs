@@ -19,8 +19,8 @@ pub(super) use self::budget::RETRY_RESERVE;
 pub(super) use self::early_retry::LEVEL_AFTER_RETRY;
 pub(super) use self::evidence::{Evidence, NameMemory, time_since_change, tries};
 pub use self::forecast::{Accepted, AccountView, Forecast, KnownPassword, Outlook};
-pub(super) use self::limit::{Guess, GuessLimit, StoppedBind, is_uncounted};
-pub use self::limit::{Stop, StoppedSources};
+pub(super) use self::limit::{BindOfBlockedSource, Guess, GuessLimit, is_uncounted};
+pub use self::limit::{Block, BlockedSources};
 pub use self::retry::{CachedAttempt, NextTry};
 pub(super) use self::spent::FailureCount;
 pub(super) use self::wrong::ValidFailure;
@@ -29,17 +29,17 @@ use crate::store::record::SourceTag;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PasswordClass {
     /// The directory has accepted the password, and it has not been changed since.
-    Good,
+    KnownGood,
     /// The directory has accepted the password, and it is not certain that it was changed since. In a directory that
     /// shows all writes alike, the entry may only have a new telephone number.
     ProbablyGood,
     /// The directory has rejected the password, and nothing has happened since that could have made it correct.
-    Wrong,
+    KnownBad,
     /// Most likely an old password that is stored in a device: it was known-good before a change, or it has failed and
     /// keeps being sent.
     Stale,
     /// Nothing is known about the password. It may be the user's new password, a typo, or a guess.
-    New,
+    Unknown,
 }
 
 /// What protects an account from being locked.
@@ -95,9 +95,9 @@ pub enum Reason {
 
 pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
     if (evidence.is_refused_by_name() || evidence.valid_failure().is_some()) && !evidence.deserves_retry() {
-        PasswordClass::Wrong
+        PasswordClass::KnownBad
     } else if evidence.is_good() {
-        PasswordClass::Good
+        PasswordClass::KnownGood
     } else if evidence.may_still_be_good() {
         PasswordClass::ProbablyGood
     } else if evidence.has_succeeded_before() || evidence.is_stale_without_success() {
@@ -106,7 +106,7 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
         // job too.
         PasswordClass::Stale
     } else {
-        PasswordClass::New
+        PasswordClass::Unknown
     }
 }
 
@@ -115,8 +115,8 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
     let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
     let password = evidence.password;
     match (class, guard) {
-        (PasswordClass::Wrong, _) => Ruling::Refuse(Reason::RememberedAsWrong),
-        (PasswordClass::Good, _) | (_, Guard::NoLockout) => Ruling::Send,
+        (PasswordClass::KnownBad, _) => Ruling::Refuse(Reason::RememberedAsWrong),
+        (PasswordClass::KnownGood, _) | (_, Guard::NoLockout) => Ruling::Send,
         (_, Guard::UnresolvedName) => Ruling::Refuse(Reason::NoAccount),
         // A change gives the phone's old password a second chance. A proxy that reads no accounts would have kept it in the
         // cache, so it must not be the failure that locks the account.
@@ -140,11 +140,11 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
             budget.is_stale_freed_by_flush(password) && !evidence.has_failed_since_change(),
             Reason::WouldLeaveNoAttempt,
         ),
-        (PasswordClass::New, Guard::SoftLockout(budget)) => match budget.left() {
+        (PasswordClass::Unknown, Guard::SoftLockout(budget)) => match budget.left() {
             // An attacker sends a different password each time, whereas the user retypes the same one, a second or more
             // later. So the last attempt goes to a repeated password, or to an address from which no other unknown
             // password has failed.
-            AttemptsLeft::Free | AttemptsLeft::OneForOwner => send_if(
+            AttemptsLeft::Free | AttemptsLeft::OneForUser => send_if(
                 budget.is_repeated(password) || !budget.is_source_guessing(source, password),
                 Reason::NotRepeated,
             ),

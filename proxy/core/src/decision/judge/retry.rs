@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Ruling;
 use super::evidence::{Evidence, NameMemory};
 use super::forecast::{AccountView, UNKNOWN_PASSWORD, UNKNOWN_SOURCE};
-use super::limit::StoppedSources;
+use super::limit::BlockedSources;
 use crate::account::decide::{self, CurrentVersion, RememberedFailure, RetryDecision};
 use crate::account::{AccountState, PasswordVersion, TIMESTAMP_ROUNDING};
 use crate::decision::accounts::Found;
@@ -49,14 +49,14 @@ impl AccountView<'_> {
     /// Follows the same steps as a bind: the guess limit, the cache, and then the judge. `reread_after` is
     /// `checkSeconds`.
     pub fn next_try(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
-        match (self.stop().map(|stop| stop.sources), self.next_try_unless_stopped(cached, reread_after)) {
-            (Some(StoppedSources::All), _) | (_, NextTry::Refused) => NextTry::Refused,
-            (Some(StoppedSources::Guessing(_)), _) => NextTry::Uncertain,
+        match (self.block().map(|block| block.sources), self.next_try_unless_blocked(cached, reread_after)) {
+            (Some(BlockedSources::All), _) | (_, NextTry::Refused) => NextTry::Refused,
+            (Some(BlockedSources::Guessing(_)), _) => NextTry::Uncertain,
             (None, next_try) => next_try,
         }
     }
 
-    fn next_try_unless_stopped(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
+    fn next_try_unless_blocked(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
         let Some(sent_at) = cached.sent_at else { return NextTry::Uncertain };
         let current = match &self.read.found {
             Found::Account(state) => {

@@ -6,19 +6,19 @@ use crate::account::{Lock, PasswordChange};
 use crate::decision::Found;
 use crate::decision::judge::Ruling;
 
-const GUESSER: u8 = 1;
-const OWNER: u8 = 2;
+const ATTACKER: u8 = 1;
+const USER: u8 = 2;
 
 /// Sends a password the given number of times, from the user's source.
 fn device(site: &mut Site, password: &str, times: u32) {
-    (0..times).for_each(|_| _ = site.sends(OWNER, password));
+    (0..times).for_each(|_| _ = site.sends(USER, password));
 }
 
 #[test]
 fn guesses_from_one_source_never_use_the_last_attempt_at_any_threshold() {
     let thresholds = [1, 2, 3, 4, 5, 10];
     let sent =
-        thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(GUESSER));
+        thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(ATTACKER));
     assert_eq!(sent, [1, 1, 1, 1, 2, 7]);
     assert_eq!([2, 3, 4, 5, 10].map(|threshold| Site::soft(OpenLdap, threshold).scattered_guesses()), [1, 2, 2, 3, 8]);
 }
@@ -27,14 +27,14 @@ fn guesses_from_one_source_never_use_the_last_attempt_at_any_threshold() {
 fn the_last_attempt_goes_to_another_source_or_to_a_repeated_password() {
     for threshold in [3, 5] {
         let mut site = Site::soft(OpenLdap, threshold);
-        site.guesses(GUESSER);
-        assert!(site.sends(OWNER, "one") && !site.sends(OWNER + 1, "two"), "once");
+        site.guesses(ATTACKER);
+        assert!(site.sends(USER, "one") && !site.sends(USER + 1, "two"), "once");
 
         let mut site = Site::soft(OpenLdap, threshold);
-        site.guesses(GUESSER);
-        assert!(!site.sends(GUESSER, "right") && !site.sends(GUESSER, "right"), "without a pause");
+        site.guesses(ATTACKER);
+        assert!(!site.sends(ATTACKER, "right") && !site.sends(ATTACKER, "right"), "without a pause");
         site.wait(1.0);
-        assert_eq!((site.guesses(GUESSER), site.sends(GUESSER, "right")), (0, true));
+        assert_eq!((site.guesses(ATTACKER), site.sends(ATTACKER, "right")), (0, true));
     }
 }
 
@@ -42,14 +42,14 @@ fn the_last_attempt_goes_to_another_source_or_to_a_repeated_password() {
 fn a_source_counts_as_guessing_until_a_success_and_while_its_guesses_are_throttled() {
     let after = |happen: fn(&mut Site), seconds| {
         let mut site = Site::soft(FreeIpa, 5);
-        site.guesses(GUESSER);
+        site.guesses(ATTACKER);
         happen(&mut site);
         site.wait(seconds);
-        site.sends(GUESSER, "next")
+        site.sends(ATTACKER, "next")
     };
     assert!(!after(|_| {}, 11.0));
     let success = |site: &mut Site| {
-        assert!(site.sends(OWNER, "right"));
+        assert!(site.sends(USER, "right"));
         site.fail_elsewhere(2);
     };
     assert!(after(|site| site.change_just_now("new"), 9.0), "a change leaves room for any source");
@@ -61,11 +61,11 @@ fn a_source_counts_as_guessing_until_a_success_and_while_its_guesses_are_throttl
 #[test]
 fn a_flush_grants_the_user_one_attempt_that_cannot_lock_the_account() {
     let mut site = Site::soft(OpenLdap, 6);
-    site.guesses(GUESSER);
-    assert!(site.sends(OWNER, "one"));
+    site.guesses(ATTACKER);
+    assert!(site.sends(USER, "one"));
     site.flush();
     site.wait(1.0);
-    assert_eq!((site.guesses(GUESSER), site.scattered_guesses()), (0, 1));
+    assert_eq!((site.guesses(ATTACKER), site.scattered_guesses()), (0, 1));
     site.flush();
     site.wait(1.0);
     assert_eq!((site.state.failures, site.scattered_guesses()), (Some(5), 0));
@@ -76,12 +76,12 @@ fn the_attempt_granted_by_a_flush_expires_after_a_success_or_ten_minutes() {
     for (seconds, logs_in, sent) in [(590.0, false, 4), (610.0, false, 3), (1.0, true, 3)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.set_policy(|policy| policy.lockout = None);
-        site.sends(OWNER, "right");
-        site.sends(OWNER, "typing error");
+        site.sends(USER, "right");
+        site.sends(USER, "typing error");
         site.flush();
         site.wait(seconds);
         if logs_in {
-            site.sends(OWNER, "right");
+            site.sends(USER, "right");
         }
         site.scattered_guesses();
         assert_eq!(site.state.failures, Some(sent), "{seconds}");
@@ -91,11 +91,11 @@ fn the_attempt_granted_by_a_flush_expires_after_a_success_or_ten_minutes() {
 #[test]
 fn a_throttled_password_can_be_retried_without_a_pause_after_a_flush() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.guesses(GUESSER);
+    site.guesses(ATTACKER);
     device(&mut site, "typing error", 1);
-    (0..9).for_each(|_| assert!(!site.sends(GUESSER, "right")));
+    (0..9).for_each(|_| assert!(!site.sends(ATTACKER, "right")));
     site.flush();
-    assert!(site.sends(GUESSER, "right"));
+    assert!(site.sends(ATTACKER, "right"));
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_password_change_grants_one_extra_attempt_until_the_next_login() {
         assert_eq!(site.state.failures, Some(4));
         site.unlock();
         site.change("newer");
-        assert!(site.sends(OWNER, "newer"));
+        assert!(site.sends(USER, "newer"));
         assert_eq!(site.scattered_guesses(), 3);
     }
 }
@@ -119,32 +119,32 @@ fn a_password_change_grants_an_attempt_even_after_failures_that_bypassed_the_pro
     let mut site = Site::soft(ActiveDirectory, 5);
     site.fail_elsewhere(3);
     site.change("new");
-    assert!(site.sends(OWNER, "new"));
+    assert!(site.sends(USER, "new"));
     let mut site = Site::soft(ActiveDirectory, 5);
     site.change("new");
     site.fail_elsewhere(3);
-    assert!(!site.sends(OWNER, "new"));
+    assert!(!site.sends(USER, "new"));
 }
 
 #[test]
 fn throttling_ends_when_a_lockout_would_have_ended() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.guesses(GUESSER);
-    assert!(site.sends(OWNER, "one"));
+    site.guesses(ATTACKER);
+    assert!(site.sends(USER, "one"));
     site.wait(580.0);
-    assert!(!site.sends(GUESSER, "two"));
+    assert!(!site.sends(ATTACKER, "two"));
     site.wait(21.0);
-    assert_eq!((site.sends(GUESSER, "three"), site.sends(GUESSER, "four")), (true, false));
+    assert_eq!((site.sends(ATTACKER, "three"), site.sends(ATTACKER, "four")), (true, false));
     site.wait(6_000.0);
-    assert!(!site.sends(OWNER + 1, "five"), "its failure would lock the account");
+    assert!(!site.sends(USER + 1, "five"), "its failure would lock the account");
 }
 
 #[test]
 fn with_permanent_lockouts_only_the_reserved_attempt_is_released_over_time() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = None);
-    site.guesses(GUESSER);
-    let sent = [890.0, 11.0, 9_000.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+    site.guesses(ATTACKER);
+    let sent = [890.0, 11.0, 9_000.0].map(|seconds| (site.wait(seconds), site.guesses(ATTACKER)).1);
     assert_eq!(sent, [0, 1, 0]);
 }
 
@@ -152,8 +152,8 @@ fn with_permanent_lockouts_only_the_reserved_attempt_is_released_over_time() {
 fn a_short_lockout_duration_shortens_how_long_a_source_counts_as_guessing() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = Some(std::time::Duration::from_secs(4)));
-    site.guesses(GUESSER);
-    let sent = [1.9, 1.9, 1.9, 2.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+    site.guesses(ATTACKER);
+    let sent = [1.9, 1.9, 1.9, 2.0].map(|seconds| (site.wait(seconds), site.guesses(ATTACKER)).1);
     assert_eq!(sent, [0, 0, 0, 1]);
 }
 
@@ -161,11 +161,11 @@ fn a_short_lockout_duration_shortens_how_long_a_source_counts_as_guessing() {
 fn throttling_is_timed_from_the_last_dated_failure_or_else_from_its_own_start() {
     for (is_ours, is_dated, left) in [(true, false, 100.0), (false, true, 100.0), (false, false, 600.0)] {
         let mut site = Site::soft(DirectoryServer389, 5);
-        assert!(!is_ours || site.sends(GUESSER, "one"));
+        assert!(!is_ours || site.sends(ATTACKER, "one"));
         site.state.failures_began = is_dated.then_some(site.state.read_at);
         site.wait(500.0);
         (site.state.failures, site.state.last_failure) = (Some(3), None);
-        let sent = [0.0, left - 10.0, 11.0].map(|seconds| (site.wait(seconds), site.guesses(GUESSER)).1);
+        let sent = [0.0, left - 10.0, 11.0].map(|seconds| (site.wait(seconds), site.guesses(ATTACKER)).1);
         assert_eq!(sent, [0, 0, 1], "{is_ours} {is_dated}");
     }
 }
@@ -177,7 +177,7 @@ fn without_failure_times_the_throttling_period_restarts_when_the_failure_count_r
     let sent = [(0.0, 5), (500.0, 6), (590.0, 6), (11.0, 6)].map(|(seconds, failures)| {
         site.wait(seconds);
         (site.state.failures, site.state.last_failure) = (Some(failures), None);
-        site.sends(GUESSER, &format!("guess after {seconds}"))
+        site.sends(ATTACKER, &format!("guess after {seconds}"))
     });
     assert_eq!(sent, [false, false, false, true]);
 }
@@ -187,26 +187,26 @@ fn passwords_are_not_throttled_during_a_lockout_or_for_one_failure_after_it() {
     let mut site = Site::soft(DirectoryServer389, 5);
     site.fail_elsewhere(5);
     site.state.lock = Lock::Permanent;
-    assert_eq!(site.guesses(GUESSER), 10);
+    assert_eq!(site.guesses(ATTACKER), 10);
     let mut site = Site { counts: false, ..Site::soft(FreeIpa, 5) };
     site.fail_elsewhere(5);
     site.state.lock = Lock::Over;
-    assert_eq!(site.guesses(GUESSER), 1);
+    assert_eq!(site.guesses(ATTACKER), 1);
     site.wait(3.0);
-    assert_eq!(site.guesses(GUESSER), 1);
+    assert_eq!(site.guesses(ATTACKER), 1);
 }
 
 #[test]
 fn with_a_hidden_failure_count_only_a_flush_after_the_last_failure_may_risk_a_lockout() {
     let mut site = Site::soft(OpenLdap, 2);
     site.state.failures = None;
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.flush();
     site.wait(1.0);
-    assert_eq!((site.sends(OWNER, "one"), site.sends(GUESSER, "two")), (true, false));
+    assert_eq!((site.sends(USER, "one"), site.sends(ATTACKER, "two")), (true, false));
     site.wait(20.0);
     site.flush();
-    assert!(site.sends(OWNER, "three"));
+    assert!(site.sends(USER, "three"));
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn a_password_sent_as_often_as_the_threshold_is_stale_after_a_change() {
         device(&mut site, "tried", times);
         site.state.failures = Some(3);
         site.change("tried");
-        assert_eq!(site.sends(OWNER, "tried"), is_sent, "{elsewhere} {times}");
+        assert_eq!(site.sends(USER, "tried"), is_sent, "{elsewhere} {times}");
     }
 }
 
@@ -231,7 +231,7 @@ fn a_failed_password_sent_as_often_as_the_threshold_is_stale_after_a_flush() {
         site.fail_elsewhere(2);
         site.flush();
         site.wait(1.0);
-        assert_eq!(site.sends(OWNER, "tried"), is_sent, "{pause} {times}");
+        assert_eq!(site.sends(USER, "tried"), is_sent, "{pause} {times}");
     }
 }
 
@@ -243,7 +243,7 @@ fn stale_passwords_leave_an_attempt_for_an_unknown_password_from_the_same_source
         devices(&mut site);
         site.change("new");
         devices(&mut site);
-        assert_eq!((site.state.failures, site.sends(OWNER, "new")), (Some(failures), true), "{kind:?} at {threshold}");
+        assert_eq!((site.state.failures, site.sends(USER, "new")), (Some(failures), true), "{kind:?} at {threshold}");
     }
 }
 
@@ -261,14 +261,14 @@ fn the_former_password_is_stale_unless_it_may_still_be_correct() {
         if is_any_write {
             entry(&mut site);
         }
-        site.sends(OWNER, "right");
+        site.sends(USER, "right");
         site.change("right");
         if logs_in {
-            site.sends(OWNER, "right");
+            site.sends(USER, "right");
         }
         site.fail_elsewhere(failures - 1);
-        site.sends(GUESSER, "guess");
-        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_any_write} {logs_in} {failures}");
+        site.sends(ATTACKER, "guess");
+        assert_eq!(site.sends(USER, "right"), is_sent, "{is_any_write} {logs_in} {failures}");
     }
 }
 
@@ -284,11 +284,11 @@ fn without_soft_lockout_only_a_stale_password_that_has_failed_is_throttled() {
         if is_flushed {
             site.flush();
         }
-        assert_eq!(site.sends(OWNER, "old"), is_sent, "{times} {failures} {is_flushed}");
-        assert!(site.sends(OWNER, "untried"));
+        assert_eq!(site.sends(USER, "old"), is_sent, "{times} {failures} {is_flushed}");
+        assert!(site.sends(USER, "untried"));
     }
     let mut site = Site::reading(FreeIpa, 5);
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.change("right");
     site.fail_elsewhere(4);
     assert!(site.bind("b", "right").ends_with("send"), "the former password may have been set again");
@@ -298,10 +298,10 @@ fn without_soft_lockout_only_a_stale_password_that_has_failed_is_throttled() {
 fn logins_in_flight_during_a_password_change_do_not_use_up_its_extra_attempt() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 5;
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.change("new");
     site.fail_elsewhere(7);
-    assert!(site.sends(OWNER, "right") && site.sends(OWNER, "new"));
+    assert!(site.sends(USER, "right") && site.sends(USER, "new"));
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn each_flush_grants_an_attempt_that_stale_passwords_do_not_take() {
     for failures in [4, 5] {
         site.flush();
         site.wait(1.0);
-        assert!(!site.sends(OWNER, "old"));
+        assert!(!site.sends(USER, "old"));
         site.scattered_guesses();
         assert_eq!(site.state.failures, Some(failures));
     }
@@ -324,7 +324,7 @@ fn throttling_is_timed_from_the_last_failure_that_the_directory_shows() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     site.wait(601.0);
-    assert_eq!(site.guesses(GUESSER), 1);
+    assert_eq!(site.guesses(ATTACKER), 1);
 }
 
 #[test]
@@ -334,29 +334,29 @@ fn the_failure_of_a_stale_password_does_not_mark_its_source_as_guessing() {
     device(&mut site, "old", 5);
     site.change("new");
     site.fail_elsewhere(1);
-    assert!(site.sends(OWNER, "old") && site.sends(OWNER, "new"));
+    assert!(site.sends(USER, "old") && site.sends(USER, "new"));
 }
 
 #[test]
 fn a_throttled_password_that_later_failed_is_stale_once_its_failure_expires() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(4);
-    assert!(!site.sends(OWNER, "old"));
+    assert!(!site.sends(USER, "old"));
     site.unlock();
-    assert!(site.sends(OWNER, "old"));
+    assert!(site.sends(USER, "old"));
     site.wait(86_401.0);
     site.fail_elsewhere(1);
-    assert!(!site.sends(OWNER + 1, "old"));
+    assert!(!site.sends(USER + 1, "old"));
 }
 
 #[test]
 fn a_change_revealed_only_by_the_known_good_password_failing_also_grants_an_attempt() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.right = "new";
-    site.sends(GUESSER, "right");
+    site.sends(ATTACKER, "right");
     site.fail_elsewhere(2);
-    assert!(site.sends(OWNER, "new"));
+    assert!(site.sends(USER, "new"));
     assert_eq!(site.scattered_guesses(), 3, "until somebody has logged in");
 }
 
@@ -364,15 +364,15 @@ fn a_change_revealed_only_by_the_known_good_password_failing_also_grants_an_atte
 fn setting_a_password_through_the_proxy_ends_known_good_status_without_a_visible_change() {
     for (is_set, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
         let mut site = Site::soft(OpenLdap, 5);
-        site.sends(OWNER, "right");
+        site.sends(USER, "right");
         site.wait(1.0);
         // An unlock and a rename also clear the cached failures.
         let _ =
             if is_set { site.cache.password_set(b"a", site.now) } else { site.cache.password_changed(b"a", site.now) };
         site.wait(1.0);
-        site.sends(GUESSER, "guess");
+        site.sends(ATTACKER, "guess");
         site.fail_elsewhere(failures - 1);
-        assert_eq!(site.sends(OWNER, "right"), is_sent, "{is_set} {failures}");
+        assert_eq!(site.sends(USER, "right"), is_sent, "{is_set} {failures}");
     }
 }
 
@@ -380,22 +380,22 @@ fn setting_a_password_through_the_proxy_ends_known_good_status_without_a_visible
 fn a_known_good_password_superseded_by_another_is_not_sent_if_it_could_lock_the_account() {
     for (kind, is_sent) in [(OpenLdap, false), (ActiveDirectory, true)] {
         let mut site = Site::soft(kind, 5);
-        site.sends(OWNER, "right");
+        site.sends(USER, "right");
         site.right = "new";
         site.bind("b", "new");
-        site.sends(GUESSER, "guess");
+        site.sends(ATTACKER, "guess");
         site.fail_elsewhere(3);
-        assert_eq!(site.sends(OWNER, "right"), is_sent);
+        assert_eq!(site.sends(USER, "right"), is_sent);
     }
 }
 
 #[test]
 fn a_name_without_an_account_gets_an_attempt_from_a_flush_but_not_from_other_purges() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.wait(1.0);
     site.right = "nothing";
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.wait(1.0);
     let _ = site.cache.end_failures(&site.cache.hasher().name_key(b"a"), site.now);
     assert!(site.cache.shards().purged_at(&site.cache.hasher().name_key(b"a")).is_some());
@@ -411,12 +411,12 @@ fn a_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarte
     for (began_after, is_sent) in [(0, false), (1, true)] {
         let mut site = Site::soft(DirectoryServer389, 3);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
-        site.sends(OWNER, "early");
+        site.sends(USER, "early");
         site.change("early");
-        site.sends(GUESSER, "guess");
+        site.sends(ATTACKER, "guess");
         site.state.failures_began =
             site.state.changed.time().map(|at| at.after(std::time::Duration::from_secs(began_after)));
-        assert_eq!(site.sends(OWNER, "early"), is_sent);
+        assert_eq!(site.sends(USER, "early"), is_sent);
     }
 }
 
@@ -427,12 +427,12 @@ fn the_forecast_predicts_when_a_write_causes_the_last_accepted_password_to_be_th
     {
         let mut site = Site::soft(DirectoryServer389, threshold);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
-        site.sends(OWNER, "right");
+        site.sends(USER, "right");
         if is_written {
             site.change("right");
         }
-        (0..guesses).for_each(|_| assert!(site.sends(GUESSER, "guess")));
+        (0..guesses).for_each(|_| assert!(site.sends(ATTACKER, "guess")));
         let says = site.forecast().known[0].outlook.now != Ruling::Send;
-        assert_eq!((says, !site.sends(OWNER, "right")), (is_held, is_held), "{threshold} {is_written}");
+        assert_eq!((says, !site.sends(USER, "right")), (is_held, is_held), "{threshold} {is_written}");
     }
 }

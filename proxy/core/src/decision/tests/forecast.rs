@@ -5,11 +5,11 @@ use std::time::Duration;
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, FreeIpa, OpenLdap};
 use crate::account::{AccountState, PasswordChange};
-use crate::decision::judge::PasswordClass::{self, Good, New, ProbablyGood, Stale, Wrong};
+use crate::decision::judge::PasswordClass::{self, KnownBad, KnownGood, ProbablyGood, Stale, Unknown};
 use crate::decision::judge::{Reason, Ruling};
 
-const OWNER: u8 = 1;
-const GUESSER: u8 = 2;
+const USER: u8 = 1;
+const ATTACKER: u8 = 2;
 
 fn classes(site: &Site) -> Vec<PasswordClass> {
     site.forecast().known.iter().map(|known| known.outlook.class).collect()
@@ -18,11 +18,11 @@ fn classes(site: &Site) -> Vec<PasswordClass> {
 #[test]
 fn each_password_is_listed_once_and_judged_from_the_address_that_sent_it() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.sends(OWNER, "right");
-    site.sends(OWNER + 10, "one");
+    site.sends(USER, "right");
+    site.sends(USER + 10, "one");
     assert!(!site.forecast().has_failing_source, "any address is still served at once");
-    assert!(site.sends(GUESSER, "two") && !site.sends(GUESSER, "three") && !site.sends(GUESSER, "three"));
-    assert_eq!(classes(&site), [Good, New, Wrong, Wrong]);
+    assert!(site.sends(ATTACKER, "two") && !site.sends(ATTACKER, "three") && !site.sends(ATTACKER, "three"));
+    assert_eq!(classes(&site), [KnownGood, Unknown, KnownBad, KnownBad]);
     assert!(site.forecast().has_failing_source);
     assert_eq!(site.forecast().known[1].outlook.now, Ruling::Refuse(Reason::NotRepeated));
 }
@@ -32,9 +32,9 @@ fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
     let mut site = Site::soft(FreeIpa, 5);
     site.scattered_guesses();
     site.wait(11.0);
-    site.sends(GUESSER, "one");
-    site.sends(GUESSER, "two");
-    site.sends(OWNER, "three");
+    site.sends(ATTACKER, "one");
+    site.sends(ATTACKER, "two");
+    site.sends(USER, "three");
     site.change_just_now("right");
     let rulings: Vec<_> = site.forecast().known.iter().take(2).map(|known| known.outlook.now).collect();
     assert_eq!(rulings, [Ruling::Send, Ruling::Refuse(Reason::NotRepeated)]);
@@ -43,11 +43,11 @@ fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
 #[test]
 fn the_forecast_for_a_routine_login_ignores_what_only_a_read_would_show() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.sends(GUESSER, "old");
-    site.sends(OWNER, "right");
-    assert_eq!(classes(&site), [Good, Wrong]);
+    site.sends(ATTACKER, "old");
+    site.sends(USER, "right");
+    assert_eq!(classes(&site), [KnownGood, KnownBad]);
     site.change("new");
-    assert_eq!(classes(&site)[0], Good);
+    assert_eq!(classes(&site)[0], KnownGood);
     assert!(site.bind("a", "right").ends_with("slot/3 send"));
 
     // The password was changed where no attribute shows it, and only another name has used the new one.
@@ -56,17 +56,17 @@ fn the_forecast_for_a_routine_login_ignores_what_only_a_read_would_show() {
     site.right = "new";
     site.bind("b", "new");
     site.fail_elsewhere(4);
-    assert_eq!(classes(&site), [Good, Good]);
+    assert_eq!(classes(&site), [KnownGood, KnownGood]);
     assert!(site.bind("a", "right").ends_with("slot/3 send"));
 }
 
 #[test]
 fn a_login_after_the_same_password_was_set_again_makes_it_probably_good() {
     let mut site = Site::soft(OpenLdap, 5);
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     site.change_just_now("right");
     site.wait(9.98);
-    site.sends(OWNER, "typing error");
+    site.sends(USER, "typing error");
     // The change is 10 s old, and a login within its first two seconds is inconclusive.
     let class = |ago| site.forecast_after_login(Some(Duration::from_millis(ago))).known[0].outlook.class;
     assert_eq!([7_999, 8_000, 8_001].map(class), [ProbablyGood, Stale, Stale]);
@@ -78,8 +78,8 @@ fn a_missing_change_time_means_a_lagging_replica_unless_a_reset_can_clear_that_t
         let mut site = Site::soft(kind, 5);
         let first = site.state.clone();
         site.change("new");
-        assert!(site.sends(OWNER, "new"));
-        site.sends(GUESSER, "guess");
+        assert!(site.sends(USER, "new"));
+        site.sends(ATTACKER, "guess");
         site.state = AccountState { changed: PasswordChange::Never, read_at: site.state.read_at, ..first };
         assert_eq!(classes(&site)[0], class, "{kind:?}");
     }
@@ -89,10 +89,10 @@ fn a_missing_change_time_means_a_lagging_replica_unless_a_reset_can_clear_that_t
 fn a_password_is_known_bad_until_its_failure_expires_and_then_stale() {
     let mut site = Site::soft(OpenLdap, 5);
     site.state.changed = PasswordChange::Hidden;
-    site.sends(GUESSER, "old");
+    site.sends(ATTACKER, "old");
     let (_, failed) = site.record().failures().next().unwrap();
     site.wait(site.now.until(failed.until).as_secs_f64() - 0.001);
-    assert_eq!(classes(&site), [Wrong]);
+    assert_eq!(classes(&site), [KnownBad]);
     site.wait(0.001);
     assert_eq!(classes(&site), [Stale]);
 }
@@ -100,9 +100,9 @@ fn a_password_is_known_bad_until_its_failure_expires_and_then_stale() {
 #[test]
 fn known_bad_and_stale_passwords_may_be_correct_only_while_none_is_known_good() {
     let mut site = Site::soft(OpenLdap, 5);
-    assert_eq!(site.guesses(GUESSER), 2);
+    assert_eq!(site.guesses(ATTACKER), 2);
     assert_eq!(site.forecast().refused_candidates().count(), 2);
-    site.sends(OWNER, "right");
+    site.sends(USER, "right");
     assert_eq!(site.forecast().known.iter().filter(|known| known.is_refused()).count(), 2);
     assert_eq!(site.forecast().refused_candidates().count(), 0);
 }

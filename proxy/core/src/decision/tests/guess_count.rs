@@ -19,8 +19,8 @@ fn guess(site: &mut Site, times: u32) {
     }
 }
 
-fn is_stopped(site: &Site) -> bool {
-    site.view(None, |view| view.stop()).is_some()
+fn is_blocked(site: &Site) -> bool {
+    site.view(None, |view| view.block()).is_some()
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn a_prevented_lockout_begins_one_failure_after_the_threshold() {
     for elsewhere in 0..=4 {
         let mut site = strict();
         site.fail_elsewhere(elsewhere);
-        assert_eq!(site.guesses_until_stopped(1), 6 - elsewhere as usize);
+        assert_eq!(site.guesses_until_blocked(1), 6 - elsewhere as usize);
     }
 }
 
@@ -39,7 +39,7 @@ fn four_guesses_between_logins_block_no_source_even_if_the_logins_bypass_the_pro
         let mut site = strict();
         for _ in 0..10 {
             guess(&mut site, 4);
-            assert!(!is_stopped(&site));
+            assert!(!is_blocked(&site));
             log_in(&mut site);
         }
     }
@@ -52,7 +52,7 @@ fn guesses_still_count_after_the_reset_of_a_failure_count_that_never_showed_them
     guess(&mut site, 4);
     site.unlock();
     guess(&mut site, 4);
-    assert!(is_stopped(&site));
+    assert!(is_blocked(&site));
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn the_failure_count_is_considered_reset_only_if_all_its_earlier_failures_are_go
             site.state.failures_began = site.state.last_failure;
         }
         guess(&mut site, 2);
-        assert_eq!(is_stopped(&site), !has_only_newer);
+        assert_eq!(is_blocked(&site), !has_only_newer);
     }
 }
 
@@ -92,7 +92,7 @@ fn guesses_count_only_within_the_window() {
         guess(&mut site, 2);
         site.wait(pause);
         guess(&mut site, 1);
-        assert_eq!(is_stopped(&site), !is_over);
+        assert_eq!(is_blocked(&site), !is_over);
     }
 }
 
@@ -101,9 +101,9 @@ fn a_flush_or_the_end_of_a_prevented_lockout_resets_the_guess_limit() {
     let ends: [fn(&mut Site); 2] = [Site::flush, |site| site.wait(600.0)];
     for end in ends {
         let mut site = Site::with_good_password(OpenLdap);
-        site.guesses_until_stopped(1);
+        site.guesses_until_blocked(1);
         end(&mut site);
-        assert_eq!(site.guesses_until_stopped(1), 4 + 20);
+        assert_eq!(site.guesses_until_blocked(1), 4 + 20);
     }
 }
 
@@ -113,7 +113,7 @@ fn a_flush_also_restarts_the_guess_count_before_a_prevented_lockout_begins() {
     site.fail_elsewhere(4);
     guess(&mut site, 1);
     site.flush();
-    assert_eq!(site.guesses_until_stopped(1), 2);
+    assert_eq!(site.guesses_until_blocked(1), 2);
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn a_password_change_that_keeps_the_failure_count_restarts_the_guess_count_once(
     site.fail_elsewhere(4);
     guess(&mut site, 1);
     site.change("new");
-    assert_eq!(site.guesses_until_stopped(1), 2);
+    assert_eq!(site.guesses_until_blocked(1), 2);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn logins_do_not_reset_the_guess_limit() {
     let mut site = Site::with_good_password(OpenLdap);
     guess(&mut site, 16);
     assert!(site.sends(2, "right"));
-    assert_eq!(site.guesses_until_stopped(1), 2 + 10);
+    assert_eq!(site.guesses_until_blocked(1), 2 + 10);
 }
 
 #[test]
@@ -190,5 +190,5 @@ fn the_former_password_does_not_count_as_a_guess() {
     site.change("new");
     site.fail_elsewhere(4);
     assert!(!site.sends(1, "new") && !site.sends(1, "right"));
-    assert!(!is_stopped(&site));
+    assert!(!is_blocked(&site));
 }

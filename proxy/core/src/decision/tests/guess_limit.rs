@@ -8,7 +8,7 @@ use bindproxy_config::UnresolvedNames;
 use super::site::Site;
 use crate::account::Kind::{ActiveDirectory, DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::{AccountId, AccountPolicy, Lockout, PasswordChange};
-use crate::decision::judge::StoppedSources;
+use crate::decision::judge::BlockedSources;
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found};
 use crate::store::{FlushScope, HashKey, Keys, Source, StorePolicy, fixture};
@@ -16,9 +16,9 @@ use crate::store::{FlushScope, HashKey, Keys, Source, StorePolicy, fixture};
 const MAIL: u8 = 1;
 const WIKI: u8 = 2;
 
-fn stopped_at_mail() -> Site {
+fn blocked_at_mail() -> Site {
     let mut site = Site::with_good_password(OpenLdap);
-    assert_eq!(site.guesses_until_stopped(MAIL), 26);
+    assert_eq!(site.guesses_until_blocked(MAIL), 26);
     site
 }
 
@@ -33,7 +33,7 @@ fn exempt() -> Site {
 fn an_attacker_is_blocked_at_half_of_the_guess_limit_and_the_account_is_not_locked() {
     for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory] {
         let mut site = Site::with_good_password(kind);
-        assert_eq!(site.guesses_until_stopped(MAIL), 2 + 4 + 20);
+        assert_eq!(site.guesses_until_blocked(MAIL), 2 + 4 + 20);
         assert_eq!((site.bind("a", "right").as_str(), site.state.failures), ("stopped", Some(2)));
         assert!(site.sends(WIKI, "typing error") && site.sends(WIKI, "right"));
         assert!(!site.sends(MAIL, "right"), "a login does not end it");
@@ -42,9 +42,9 @@ fn an_attacker_is_blocked_at_half_of_the_guess_limit_and_the_account_is_not_lock
 
 #[test]
 fn a_source_needs_three_guesses_to_be_blocked() {
-    let mut site = stopped_at_mail();
+    let mut site = blocked_at_mail();
     site.fail_elsewhere(1);
-    assert_eq!(site.guesses_until_stopped(WIKI), 3);
+    assert_eq!(site.guesses_until_blocked(WIKI), 3);
 }
 
 #[test]
@@ -64,28 +64,28 @@ fn guesses_from_many_addresses_block_all_sources_at_the_full_guess_limit() {
         let mut site = Site::with_good_password(OpenLdap);
         site.allow(extra);
         assert_eq!((10..250).take_while(|source| !site.guess(*source).ends_with("stopped")).count(), checked);
-        assert_eq!(site.last.new_stop.take().unwrap().sources, StoppedSources::All);
-        assert!(!site.sends(MAIL, "right") && site.last.new_stop.is_none());
+        assert_eq!(site.last.new_block.take().unwrap().sources, BlockedSources::All);
+        assert!(!site.sends(MAIL, "right") && site.last.new_block.is_none());
     }
 }
 
 #[test]
 fn only_the_first_rejection_reports_the_block_and_explain_shows_the_same_block() {
-    let mut site = stopped_at_mail();
-    let stop = site.last.new_stop.take().unwrap();
+    let mut site = blocked_at_mail();
+    let block = site.last.new_block.take().unwrap();
     let [mail, wiki] = [MAIL, WIKI].map(|source| Source::from(IpAddr::from([10, 0, 0, source])));
-    assert_eq!((&stop.sources, stop.guesses), (&StoppedSources::Guessing(vec![mail]), 20));
-    assert!(stop.applies_to(mail) && !stop.applies_to(wiki));
-    assert_eq!(site.view(None, |view| view.stop()), Some(stop));
+    assert_eq!((&block.sources, block.guesses), (&BlockedSources::Guessing(vec![mail]), 20));
+    assert!(block.applies_to(mail) && !block.applies_to(wiki));
+    assert_eq!(site.view(None, |view| view.block()), Some(block));
     site.wait(5.0);
-    assert_eq!((site.guess(MAIL).as_str(), site.last.new_stop.take()), ("glance stopped", None));
+    assert_eq!((site.guess(MAIL).as_str(), site.last.new_block.take()), ("glance stopped", None));
     site.change("new");
-    assert_eq!(site.view(None, |view| view.stop()), None);
+    assert_eq!(site.view(None, |view| view.block()), None);
 }
 
 #[test]
 fn a_blocked_source_causes_one_read_per_check_seconds_and_nothing_is_recorded() {
-    let mut site = Site { refuses_sprays: Some(false), ..stopped_at_mail() };
+    let mut site = Site { refuses_sprays: Some(false), ..blocked_at_mail() };
     site.wait(2.0);
     let before = site.record();
     let steps: Vec<String> = (0..300).map(|_| site.guess(MAIL)).collect();
@@ -106,7 +106,7 @@ fn a_block_ends_with_a_flush_a_change_the_lockout_duration_or_removal_of_the_gue
         |site| site.change("new"),
     ];
     for end in ends {
-        let mut site = stopped_at_mail();
+        let mut site = blocked_at_mail();
         end(&mut site);
         let right = site.right;
         assert!(site.sends(MAIL, right) && site.sends(MAIL, right));
@@ -115,7 +115,7 @@ fn a_block_ends_with_a_flush_a_change_the_lockout_duration_or_removal_of_the_gue
 
 #[test]
 fn a_block_outlasts_an_unlock_a_flush_of_all_names_and_most_of_the_lockout_duration() {
-    let mut site = stopped_at_mail();
+    let mut site = blocked_at_mail();
     site.unlock();
     let _ = site.cache.flush(FlushScope::All, site.now);
     site.wait(595.0);
@@ -126,7 +126,7 @@ fn a_block_outlasts_an_unlock_a_flush_of_all_names_and_most_of_the_lockout_durat
 fn with_permanent_lockouts_a_block_lasts_one_day() {
     let mut site = Site::with_good_password(OpenLdap);
     site.set_policy(|policy| policy.lockout = None);
-    site.guesses_until_stopped(MAIL);
+    site.guesses_until_blocked(MAIL);
     site.wait(86_390.0);
     assert!(!site.sends(MAIL, "right"));
     site.wait(10.0);
@@ -139,7 +139,7 @@ fn a_replica_that_lacks_the_last_change_does_not_end_a_block() {
     let behind = site.state.clone();
     site.change("new");
     assert!(site.sends(WIKI, "new"));
-    site.guesses_until_stopped(MAIL);
+    site.guesses_until_blocked(MAIL);
     site.found = Some(Found::Account(behind));
     site.wait(3.0);
     assert_eq!(site.bind("a", "new"), "glance stopped");
@@ -186,7 +186,7 @@ fn a_previously_blocked_source_does_not_take_the_attempt_granted_by_a_flush() {
     for (extra, pause, is_sent) in [(40, 9.0, false), (0, 9.0, false), (40, 11.0, true)] {
         let mut site = Site::with_good_password(OpenLdap);
         site.allow(extra);
-        site.guesses_until_stopped(MAIL);
+        site.guesses_until_blocked(MAIL);
         site.wait(60.0);
         site.flush();
         site.wait(pause);
@@ -196,7 +196,7 @@ fn a_previously_blocked_source_does_not_take_the_attempt_granted_by_a_flush() {
 
 #[test]
 fn a_block_applies_to_a_name_that_the_members_have_not_seen_before() {
-    let mut site = stopped_at_mail();
+    let mut site = blocked_at_mail();
     assert_eq!([site.bind("b", "right"), site.bind("b", "right")], ["read stopped", "stopped"]);
 }
 
@@ -216,7 +216,7 @@ fn a_block_applies_to_a_logged_in_name_whose_account_link_was_lost_in_a_key_rota
 
 #[test]
 fn a_new_account_that_reuses_the_name_of_a_blocked_account_is_not_blocked() {
-    let mut site = stopped_at_mail();
+    let mut site = blocked_at_mail();
     site.state.account = AccountId([2; 16]);
     site.unlock();
     site.wait(2.0);
@@ -245,7 +245,7 @@ fn if_no_source_can_be_blocked_guesses_beyond_half_of_the_guess_limit_are_forwar
 fn exempting_an_account_from_lockout_ends_its_block() {
     let policies = [AccountPolicy::Own(Lockout::Never), exempt().state.policy];
     for policy in policies {
-        let mut site = stopped_at_mail();
+        let mut site = blocked_at_mail();
         site.state.policy = policy;
         site.wait(2.0);
         assert!(site.sends(MAIL, "right"));
@@ -278,7 +278,7 @@ fn a_name_that_has_logged_in_keeps_its_budget_although_unresolved_names_are_refu
 #[test]
 fn a_sprayed_password_counts_as_an_ordinary_guess_if_the_account_has_a_known_login() {
     let mut site = Site { refuses_sprays: Some(true), ..Site::with_good_password(OpenLdap) };
-    assert_eq!(site.guesses_until_stopped(MAIL), 26);
+    assert_eq!(site.guesses_until_blocked(MAIL), 26);
     site.protection.soft_lockout = None;
     for reread_after in [Some(Duration::from_secs(2)), None] {
         site.protection.reread_after = reread_after;

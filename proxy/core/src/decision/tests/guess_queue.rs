@@ -5,7 +5,7 @@ use super::site::Site;
 use crate::account::AccountPolicy;
 use crate::account::Kind::OpenLdap;
 use crate::decision::Found;
-use crate::decision::ask_owner::OwnerAnswer;
+use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::step::{FlowError, RefusalReason, Step, StepResult};
 
 pub(super) fn is_waiting(bind: &Bind) -> bool {
@@ -21,7 +21,7 @@ fn counted(site: &Site) -> u32 {
 }
 
 /// One more guess begins a prevented lockout, which blocks all sources.
-fn one_short_of_a_stop() -> Site {
+fn one_short_of_a_block() -> Site {
     let mut site = Site::with_good_password(OpenLdap);
     site.allow(0);
     for _ in 0..5 {
@@ -34,15 +34,15 @@ fn one_short_of_a_stop() -> Site {
 #[test]
 fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_by_their_block() {
     for name in ["a", "unseen"] {
-        let site = &mut one_short_of_a_stop();
+        let site = &mut one_short_of_a_block();
         let [first, second] = ["one", "two"].map(|guess| Bind::begin(site, "a", guess));
         let mut right = Bind::begin(site, name, "right").prepare(site);
         assert!(is_waiting(&right));
         let mut first = first.prepare(site);
         right.tell(site, first.release());
         let right = right.prepare(site);
-        assert!(is_refused(&right, RefusalReason::Stopped) && right.flow.has_ended());
-        assert!(is_refused(&second.prepare(site), RefusalReason::HeldBack { began_at: None }));
+        assert!(is_refused(&right, RefusalReason::Blocked) && right.flow.has_ended());
+        assert!(is_refused(&second.prepare(site), RefusalReason::Throttled { began_at: None }));
         assert_eq!(counted(site), 1, "the second was looked at, and is the first of the prevented lock");
     }
 }
@@ -51,7 +51,7 @@ fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_by_their_blo
 fn binds_under_an_unseen_name_queue_in_the_order_of_their_reads_regardless_of_password() {
     for password in ["right", "three"] {
         for has_read_first in [true, false] {
-            let site = &mut one_short_of_a_stop();
+            let site = &mut one_short_of_a_block();
             let [mut first, mut second, mut last] = ["one", "two", password].map(|it| Bind::begin(site, "unseen", it));
             let order = if has_read_first {
                 [&mut last, &mut first, &mut second]
@@ -116,22 +116,22 @@ fn guesses_count_even_if_the_budget_lock_cannot_be_acquired() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
     site.fail_elsewhere(1);
     (0..50).for_each(|_| assert!(site.bind("a", "retried by a service").ends_with("busy")));
-    assert_eq!(site.guesses_until_stopped(1), 4 + 20);
+    assert_eq!(site.guesses_until_blocked(1), 4 + 20);
 }
 
 #[test]
 fn guesses_that_only_get_errors_add_up_although_the_failure_count_stays_zero() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
-    assert_eq!(site.guesses_until_stopped(1), 6 + 20);
+    assert_eq!(site.guesses_until_blocked(1), 6 + 20);
 }
 
 #[test]
 fn a_guess_counts_even_if_the_coordinator_of_its_name_is_unreachable() {
-    for answer in [OwnerAnswer::Busy, OwnerAnswer::TimedOut] {
+    for answer in [CoordinatorAnswer::Busy, CoordinatorAnswer::TimedOut] {
         let site = &mut Site::soft(OpenLdap, 5);
         site.bind("foreign", "right");
         let mut guess = Bind::begin(site, "foreign", "guess");
-        guess.tell(site, StepResult::OwnerAnswered(answer));
+        guess.tell(site, StepResult::CoordinatorAnswered(answer));
         assert!(matches!(guess.prepare(site).step, Step::Fail(_)));
         assert_eq!(counted(site), 1);
     }
@@ -139,19 +139,19 @@ fn a_guess_counts_even_if_the_coordinator_of_its_name_is_unreachable() {
 
 #[test]
 fn an_identical_bind_does_not_share_the_rejection_of_a_blocked_bind() {
-    let site = &mut one_short_of_a_stop();
+    let site = &mut one_short_of_a_block();
     site.guess(1);
     let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "unseen", "right"));
     let mut first = first.prepare(site);
-    assert!(is_refused(&first, RefusalReason::Stopped));
+    assert!(is_refused(&first, RefusalReason::Blocked));
     second.tell(site, first.release());
-    assert!(is_refused(&second, RefusalReason::Stopped), "it was screened by itself");
+    assert!(is_refused(&second, RefusalReason::Blocked), "it was screened by itself");
 }
 
 #[test]
 fn binds_from_a_blocked_source_wait_for_the_read_that_may_end_the_block() {
     for has_changed in [true, false] {
-        let site = &mut one_short_of_a_stop();
+        let site = &mut one_short_of_a_block();
         site.guess(1);
         if has_changed {
             site.change("new");
@@ -159,9 +159,9 @@ fn binds_from_a_blocked_source_wait_for_the_read_that_may_end_the_block() {
         let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "a", "new"));
         assert!(matches!(first.step, Step::Read { .. }) && is_waiting(&second));
         let mut first = first.prepare(site);
-        assert_eq!(is_refused(&first, RefusalReason::Stopped), !has_changed);
+        assert_eq!(is_refused(&first, RefusalReason::Blocked), !has_changed);
         second.tell(site, first.release());
-        assert_eq!(is_refused(&second, RefusalReason::Stopped), !has_changed, "without a read of its own");
+        assert_eq!(is_refused(&second, RefusalReason::Blocked), !has_changed, "without a read of its own");
     }
 }
 

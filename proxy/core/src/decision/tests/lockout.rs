@@ -7,7 +7,7 @@ use crate::decision::Found;
 use crate::decision::step::Protection;
 
 /// Returns a site with a former, a cached, and a known-good password, none of which the directory accepts now.
-fn barred(mut site: Site, bar: fn(&mut Site)) -> Site {
+fn locked_or_disabled(mut site: Site, bar: fn(&mut Site)) -> Site {
     assert!(site.sends(1, "right"));
     site.change("new");
     assert!(site.sends(1, "new") && site.sends(1, "right") && site.sends(2, "old"));
@@ -26,7 +26,7 @@ fn every_password_takes_the_same_steps_while_the_directory_checks_no_passwords()
     let expire: fn(&mut Site) = |site| site.state.status = AccountStatus::Expired;
     for site in [Site::reading, Site::soft] {
         for bar in [lock, expire] {
-            let mut site = barred(site(OpenLdap, 5), bar);
+            let mut site = locked_or_disabled(site(OpenLdap, 5), bar);
             for password in ["new", "right", "old", "guess"].repeat(2) {
                 assert_eq!((site.bind("a", password).as_str(), site.last.reads_after.len()), ("budget read send", 1));
             }
@@ -38,13 +38,13 @@ fn every_password_takes_the_same_steps_while_the_directory_checks_no_passwords()
 fn shadow_mode_reads_the_account_even_before_a_known_good_password() {
     let mut site = Site::reading(OpenLdap, 5);
     site.protection.is_shadow = true;
-    let mut site = barred(site, lock);
+    let mut site = locked_or_disabled(site, lock);
     assert_eq!(["new", "guess"].map(|password| site.bind("a", password)), ["read send"; 2]);
 }
 
 #[test]
 fn binds_for_other_names_cannot_evict_the_record_of_a_lockout() {
-    let mut site = barred(Site::reading(OpenLdap, 5), lock);
+    let mut site = locked_or_disabled(Site::reading(OpenLdap, 5), lock);
     site.found = Some(Found::Nobody);
     for number in 0..50_000 {
         site.accounts.note(
@@ -61,7 +61,7 @@ fn binds_for_other_names_cannot_evict_the_record_of_a_lockout() {
 #[test]
 fn an_old_password_is_rejected_again_as_soon_as_a_read_shows_no_lockout() {
     for found in [None, Some(Found::Late), Some(Found::Unreadable)] {
-        let mut site = barred(Site::reading(OpenLdap, 5), lock);
+        let mut site = locked_or_disabled(Site::reading(OpenLdap, 5), lock);
         (site.state.lock, site.found) = (Lock::Open, found);
         assert_eq!(site.bind("a", "old"), "budget read wrong");
         assert!(!site.sends(1, "right"));
@@ -72,7 +72,7 @@ fn an_old_password_is_rejected_again_as_soon_as_a_read_shows_no_lockout() {
 fn a_password_that_the_directory_checks_despite_the_lockout_is_cached_again() {
     // Only the proxy's clock makes the lockout look as if it were still in force.
     for kind in [DirectoryServer389, ActiveDirectory] {
-        let mut site = barred(Site::reading(kind, 5), lock);
+        let mut site = locked_or_disabled(Site::reading(kind, 5), lock);
         assert_eq!([(); 4].map(|()| site.sends(1, "old")), [true, false, false, false]);
     }
 }
@@ -100,7 +100,7 @@ fn a_name_without_an_account_is_read_as_often_as_one_with_an_account() {
 
 #[test]
 fn a_successful_login_ends_lockout_handling_if_the_directory_ignores_the_lockout() {
-    let mut site = barred(Site::reading(OpenLdap, 5), lock);
+    let mut site = locked_or_disabled(Site::reading(OpenLdap, 5), lock);
     site.right = "new";
     assert_eq!(["new", "new"].map(|password| site.bind("a", password)), ["budget read send", "send"]);
     site.wait(60.0);

@@ -7,7 +7,7 @@ use super::site::Site;
 use crate::account::Kind::{DirectoryServer389, FreeIpa, OpenLdap};
 use crate::account::PasswordChange;
 use crate::decision::Found;
-use crate::decision::ask_owner::OwnerAnswer;
+use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{FlowError, Protection, RefusalReason, SlotResult, Step, StepResult};
 use crate::store::record::Validity;
@@ -62,11 +62,11 @@ fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next_waiter() {
 fn a_bind_ends_if_the_coordinator_of_its_name_has_the_verdict_or_is_unreachable() {
     let answered = |answer| {
         let site = &mut plain();
-        Bind::begin(site, "foreign", "old").tell(site, StepResult::OwnerAnswered(answer)).clone()
+        Bind::begin(site, "foreign", "old").tell(site, StepResult::CoordinatorAnswered(answer)).clone()
     };
-    assert!(is_coalesced(&answered(OwnerAnswer::Verdict(Arc::new(Verdict::invalid_credentials())))));
-    assert!(matches!(answered(OwnerAnswer::Busy), Step::Fail(FlowError::OwnerUnreachable)));
-    assert!(matches!(answered(OwnerAnswer::TimedOut), Step::Fail(FlowError::TimedOut)));
+    assert!(is_coalesced(&answered(CoordinatorAnswer::Verdict(Arc::new(Verdict::invalid_credentials())))));
+    assert!(matches!(answered(CoordinatorAnswer::Busy), Step::Fail(FlowError::CoordinatorUnreachable)));
+    assert!(matches!(answered(CoordinatorAnswer::TimedOut), Step::Fail(FlowError::TimedOut)));
 }
 
 #[test]
@@ -87,9 +87,9 @@ fn a_bind_that_waited_through_a_key_rotation_joins_identical_binds_under_the_new
         let _ = site.cache.flush(FlushScope::Name(b"foreign"), site.now);
         change_key(site);
         let mut late = Bind::begin(site, "foreign", "old");
-        late.tell(site, StepResult::OwnerAnswered(OwnerAnswer::Go));
+        late.tell(site, StepResult::CoordinatorAnswered(CoordinatorAnswer::Go));
         let _late = if has_failed { late.send(site) } else { late };
-        let step = early.tell(site, StepResult::OwnerAnswered(OwnerAnswer::Go));
+        let step = early.tell(site, StepResult::CoordinatorAnswered(CoordinatorAnswer::Go));
         assert!(if has_failed { is_coalesced(step) } else { matches!(step, Step::AwaitIdentical(())) }, "{step:?}");
     }
 }

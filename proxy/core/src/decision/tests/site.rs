@@ -11,9 +11,9 @@ use crate::account::{
     PasswordVersion,
 };
 use crate::decision::account_lock::AccountLock;
-use crate::decision::ask_owner::OwnerAnswer;
+use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::flow::{FirstLookup, Flow};
-use crate::decision::judge::{AccountView, Forecast, Stop};
+use crate::decision::judge::{AccountView, Block, Forecast};
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{
     BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Request, SlotResult, Slots, SprayCheck, Step,
@@ -65,7 +65,7 @@ pub(super) struct LastBind {
     pub(super) slots: Option<Slots>,
     pub(super) outcome: Option<BindOutcome>,
     pub(super) refusal: Option<RefusalReason>,
-    pub(super) new_stop: Option<Stop>,
+    pub(super) new_block: Option<Block>,
     pub(super) spray_evidence: Option<SprayEvidence>,
     pub(super) reads_after: Vec<Duration>,
     pub(super) was_remembered: bool,
@@ -206,7 +206,7 @@ impl Site {
         let begun = Flow::begin(&(&*self, name, password), &credential, source, self.protection.clone(), out);
         let (mut flow, mut step) = match begun {
             FirstLookup::Remembered(_) => return "remembered".to_owned(),
-            FirstLookup::Stopped(_) => return "stopped".to_owned(),
+            FirstLookup::Blocked(_) => return "stopped".to_owned(),
             FirstLookup::Open(flow, step) => (flow, step),
         };
         let mut steps = Vec::<String>::new();
@@ -224,7 +224,7 @@ impl Site {
 
     fn perform(&mut self, step: Step<()>, flow: &Flow, password: &str, is_sent: bool) -> (String, Option<StepResult>) {
         let (words, happened) = match step {
-            Step::AskOwner => ("owner", Some(StepResult::OwnerAnswered(OwnerAnswer::Go))),
+            Step::AskCoordinator => ("owner", Some(StepResult::CoordinatorAnswered(CoordinatorAnswer::Go))),
             Step::Lock { lock, after } => {
                 self.wait(after.as_secs_f64());
                 let pause = if after.is_zero() { "" } else { "wait " };
@@ -257,12 +257,12 @@ impl Site {
             }
             Step::Refuse { reason, verdict: _ } => {
                 (self.last.refusal, self.last.spray_evidence) = (Some(reason), flow.spray_evidence());
-                self.last.new_stop = flow.new_stop().cloned();
+                self.last.new_block = flow.new_block().cloned();
                 let words = match reason {
                     RefusalReason::StillWrong | RefusalReason::Coalesced => "wrong",
-                    RefusalReason::HeldBack { .. } | RefusalReason::NoAccount => "held",
+                    RefusalReason::Throttled { .. } | RefusalReason::NoAccount => "held",
                     RefusalReason::Sprayed => "sprayed",
-                    RefusalReason::Stopped => "stopped",
+                    RefusalReason::Blocked => "stopped",
                 };
                 (words, None)
             }
@@ -308,7 +308,7 @@ impl Site {
     }
 
     /// Returns how many guesses a source gets before it is blocked, up to 200.
-    pub(super) fn guesses_until_stopped(&mut self, source: u8) -> usize {
+    pub(super) fn guesses_until_blocked(&mut self, source: u8) -> usize {
         (0..200).take_while(|_| !self.guess(source).ends_with("stopped")).count()
     }
 

@@ -240,7 +240,7 @@ fn only_the_first_throttled_password_reports_the_failure_count() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     let began = ["one", "two"].map(|guess| (site.bind("a", guess), site.last.refusal).1);
-    assert_eq!(began, [Some(3), None].map(|began_at| Some(RefusalReason::HeldBack { began_at })));
+    assert_eq!(began, [Some(3), None].map(|began_at| Some(RefusalReason::Throttled { began_at })));
 }
 
 #[test]

@@ -137,7 +137,7 @@ fn a_write_clears_an_earlier_failure_that_reaches_the_member_later() {
 fn a_restored_block_is_ended_by_a_flush_at_the_new_member_but_not_by_a_write() {
     for is_flush in [false, true] {
         let mut site = Site::with_good_password(OpenLdap);
-        assert_eq!(site.guesses_until_stopped(MAIL), 26);
+        assert_eq!(site.guesses_until_blocked(MAIL), 26);
         let earlier = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));
         unlock(&mut site);
         if is_flush {

@@ -326,7 +326,7 @@ fn failures_of_deleted_accounts_do_not_make_the_server_suspect() {
     (site.found, site.right) = (Some(Found::Nobody), "nothing");
     site.wait(61.0);
     names.iter().for_each(|name| assert!(site.bind(name, "right").ends_with("send")));
-    assert!(!site.cache.distrusts("dc"));
+    assert!(!site.cache.suspects("dc"));
     (site.found, site.right) = (None, "right");
     site.wait(2.0);
     assert!(site.sends(1, "right"), "the account is back");

@@ -35,7 +35,7 @@ impl Offenders {
         let reported = self.pairs[at].reported.get_or_insert(nothing);
         reported.count += count;
         reported.forwarded += tally.forwarded;
-        reported.held_back += tally.held_back;
+        reported.throttled += tally.throttled;
     }
 
     /// Returns the position of the pair and the time at which this member's own binds begin, or `None` if it is dropped.

@@ -54,7 +54,7 @@ pub enum EventKind {
         version: Option<PasswordVersion>,
     },
     Failed(FailedAttempt),
-    HeldBack {
+    Throttled {
         presented: PresentedPassword,
         /// How often the password was throttled. 0 if the event comes from a member that does not count this.
         tries: u8,
@@ -182,7 +182,7 @@ impl EventKind {
             Self::Guesses(_) | Self::GuessingSource(_) => 64,
             // Up to this many guesses can arrive between two attempts by the user without displacing the user's first
             // attempt.
-            Self::HeldBack { .. } => 1024,
+            Self::Throttled { .. } => 1024,
         }
     }
 
@@ -217,8 +217,8 @@ impl EventKind {
         self.is_blank() && !original.is_blank() && key(one) == key(other)
     }
 
-    pub(in crate::store) fn is_held_back(&self) -> bool {
-        matches!(self, Self::HeldBack { .. })
+    pub(in crate::store) fn is_throttled(&self) -> bool {
+        matches!(self, Self::Throttled { .. })
     }
 
     /// Returns true for the events that a full table evicts only together with their whole record. Without them, an
@@ -257,7 +257,7 @@ impl EventKind {
 
     pub(super) fn presented(&self) -> Option<&PresentedPassword> {
         match self {
-            Self::Failed(FailedAttempt { presented, .. }) | Self::HeldBack { presented, .. } => Some(presented),
+            Self::Failed(FailedAttempt { presented, .. }) | Self::Throttled { presented, .. } => Some(presented),
             _ => None,
         }
     }

@@ -34,9 +34,9 @@ pub struct PreventedLock {
     /// The time of the change that had led to that version.
     pub changed: Option<DirectoryTime>,
     /// False if the proxy cannot know that the directory would have locked.
-    pub stops_sources: bool,
+    pub blocks_sources: bool,
     /// True once a bind was rejected because all sources are blocked.
-    pub has_stopped_all: bool,
+    pub has_blocked_all: bool,
 }
 
 /// A source from which guesses have come during a prevented lockout.
@@ -46,7 +46,7 @@ pub struct GuessingSource {
     /// The source's guesses, counted only up to the number that can get it blocked.
     pub guesses: u8,
     /// True once a bind was rejected because this source is blocked.
-    pub was_stopped: bool,
+    pub was_blocked: bool,
 }
 
 /// Of two events with the same time, a record keeps the greater one. The order is part of the protocol: members with
@@ -54,9 +54,9 @@ pub struct GuessingSource {
 /// the pod's address, and must not replace the original.
 impl Ord for GuessingSource {
     fn cmp(&self, other: &Self) -> Ordering {
-        let key = |&Self { source, guesses, was_stopped }: &Self| {
+        let key = |&Self { source, guesses, was_blocked }: &Self| {
             let is_original = source.address().is_none_or(|address| !address.is_unspecified());
-            (source.counted_address(), guesses, was_stopped, is_original, source)
+            (source.counted_address(), guesses, was_blocked, is_original, source)
         };
         key(self).cmp(&key(other))
     }

@@ -57,7 +57,7 @@ impl Record {
             return false;
         }
         let part =
-            if new.kind.is_held_back() { self.parts().0.len()..self.events.len() } else { 0..self.parts().0.len() };
+            if new.kind.is_throttled() { self.parts().0.len()..self.events.len() } else { 0..self.parts().0.len() };
         let rivals =
             || part.clone().zip(&self.events[part.clone()]).filter(|(_, event)| event.kind.is_of_kind(&new.kind));
         let same = rivals().find(|(_, event)| event.kind.has_subject_of(&new.kind));
@@ -72,7 +72,7 @@ impl Record {
             None => {}
         }
         self.events.insert(
-            self.events.partition_point(|event| (event.kind.is_held_back(), *event) < (new.kind.is_held_back(), new)),
+            self.events.partition_point(|event| (event.kind.is_throttled(), *event) < (new.kind.is_throttled(), new)),
             new,
         );
         true
@@ -83,11 +83,11 @@ impl Record {
     fn settle_blanks(&mut self, new: &EventKind) -> bool {
         let is_full = self.failures().count() >= new.limit();
         if new.is_blank() {
-            return !is_full && !self.without_held_back().any(|event| new.is_blank_of(&event.kind));
+            return !is_full && !self.without_throttled().any(|event| new.is_blank_of(&event.kind));
         }
-        let is_known = self.without_held_back().any(|event| event.kind.has_subject_of(new));
-        let twin = self.without_held_back().position(|event| event.kind.is_blank_of(new));
-        let in_the_way = self.without_held_back().position(|event| is_full && event.kind.is_blank());
+        let is_known = self.without_throttled().any(|event| event.kind.has_subject_of(new));
+        let twin = self.without_throttled().position(|event| event.kind.is_blank_of(new));
+        let in_the_way = self.without_throttled().position(|event| is_full && event.kind.is_blank());
         if let Some(place) = twin.or(in_the_way).filter(|_| !is_known) {
             self.events.remove(place);
         }
@@ -96,31 +96,31 @@ impl Record {
 
     /// Splits the events into two slices: all other events, and those of throttled passwords.
     fn parts(&self) -> (&[AccountEvent], &[AccountEvent]) {
-        self.events.split_at(self.events.partition_point(|event| !event.kind.is_held_back()))
+        self.events.split_at(self.events.partition_point(|event| !event.kind.is_throttled()))
     }
 
     /// Returns all events but those of throttled passwords, the oldest first.
-    fn without_held_back(&self) -> std::slice::Iter<'_, AccountEvent> {
+    fn without_throttled(&self) -> std::slice::Iter<'_, AccountEvent> {
         self.parts().0.iter()
     }
 
     /// Returns the events since the last success, the latest first.
     fn since_last_success(&self) -> impl Iterator<Item = &AccountEvent> {
-        self.without_held_back().rev().take_while(|event| !matches!(event.kind, EventKind::Succeeded { .. }))
+        self.without_throttled().rev().take_while(|event| !matches!(event.kind, EventKind::Succeeded { .. }))
     }
 
     fn latest<T>(&self, pick: impl Fn(&EventKind) -> Option<T>) -> Option<(Tick, T)> {
-        self.without_held_back().rev().find_map(|event| Some((event.at, pick(&event.kind)?)))
+        self.without_throttled().rev().find_map(|event| Some((event.at, pick(&event.kind)?)))
     }
 
     /// Returns the names that are known to lead to the account. A name may appear twice.
     pub fn names(&self) -> impl Iterator<Item = NameKey> {
-        self.without_held_back().filter_map(|event| event.kind.name())
+        self.without_throttled().filter_map(|event| event.kind.name())
     }
 
     /// Returns the names under which logins were seen.
     pub fn logins(&self) -> impl Iterator<Item = NameKey> {
-        self.without_held_back()
+        self.without_throttled()
             .filter(|event| matches!(event.kind, EventKind::LoggedInAs(_)))
             .filter_map(|event| event.kind.name())
     }
@@ -136,13 +136,13 @@ impl Record {
     /// Returns the passwords that have succeeded, the latest first.
     pub(crate) fn successes(&self) -> impl Iterator<Item = PasswordTag> {
         let successes =
-            self.without_held_back().rev().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
+            self.without_throttled().rev().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
         successes.filter_map(|event| event.kind.password())
     }
 
     /// Returns the failures, the oldest first.
     pub fn failures(&self) -> impl DoubleEndedIterator<Item = (Tick, FailedAttempt)> {
-        self.without_held_back().filter_map(|event| match event.kind {
+        self.without_throttled().filter_map(|event| match event.kind {
             EventKind::Failed(failed) => Some((event.at, failed)),
             _ => None,
         })
@@ -162,23 +162,23 @@ impl Record {
     }
 
     /// Returns the passwords that were throttled, the latest first.
-    pub fn held_back(&self) -> impl Iterator<Item = HeldPassword> {
+    pub fn throttled(&self) -> impl Iterator<Item = HeldPassword> {
         self.parts().1.iter().rev().filter_map(|event| match event.kind {
-            EventKind::HeldBack { presented, tries } => Some(HeldPassword { at: event.at, presented, tries }),
+            EventKind::Throttled { presented, tries } => Some(HeldPassword { at: event.at, presented, tries }),
             _ => None,
         })
     }
 
     /// Returns when this password was last throttled.
     pub fn held(&self, password: PasswordTags) -> Option<HeldPassword> {
-        self.held_back().find(|held| password.has(held.presented.password))
+        self.throttled().find(|held| password.has(held.presented.password))
     }
 
     /// Returns the passwords that failed or were throttled since the last success.
     pub fn attempts_since_success(&self) -> impl Iterator<Item = PresentedPassword> {
         let success = self.last_success();
-        let held_back = self.held_back().take_while(move |held| Some(held.at) >= success).map(|held| held.presented);
-        held_back.chain(self.since_last_success().filter_map(|event| event.kind.presented().copied()))
+        let throttled = self.throttled().take_while(move |held| Some(held.at) >= success).map(|held| held.presented);
+        throttled.chain(self.since_last_success().filter_map(|event| event.kind.presented().copied()))
     }
 
     /// Returns true if no password has failed or was throttled since the last success.
@@ -212,7 +212,7 @@ impl Record {
         password_version: PasswordVersion,
     ) -> Option<(Tick, FailedAttempt)> {
         let answers =
-            self.without_held_back().rev().filter(|event| event.kind.password().is_some_and(|tag| password.has(tag)));
+            self.without_throttled().rev().filter(|event| event.kind.password().is_some_and(|tag| password.has(tag)));
         let mut failures = answers.map_while(|event| match event.kind {
             EventKind::Failed(failed) => Some((event.at, failed)),
             _ => None,
@@ -221,7 +221,7 @@ impl Record {
     }
 
     fn last_answer(&self, password: PasswordTags) -> Option<&AccountEvent> {
-        self.without_held_back().rev().find(|event| event.kind.password().is_some_and(|tag| password.has(tag)))
+        self.without_throttled().rev().find(|event| event.kind.password().is_some_and(|tag| password.has(tag)))
     }
 
     /// Returns true if a password was presented under another version than this one, and none has succeeded under this one.
@@ -233,12 +233,12 @@ impl Record {
     /// Returns true if a password has succeeded after `time`, under this password version.
     pub(crate) fn has_success_under(&self, password_version: PasswordVersion, time: Tick) -> bool {
         let is_one = |event: &AccountEvent| matches!(event.kind, EventKind::Succeeded { version, .. } if version == Some(password_version));
-        self.without_held_back().any(|event| event.at > time && is_one(event))
+        self.without_throttled().any(|event| event.at > time && is_one(event))
     }
 
     /// Returns true if the last success of this password was under this version.
     pub(crate) fn has_succeeded_under(&self, password: PasswordTags, password_version: PasswordVersion) -> bool {
-        let mut successes = self.without_held_back().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
+        let mut successes = self.without_throttled().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
         successes.any(|event| {
             event.kind.version() == Some(password_version) && event.kind.password().is_some_and(|tag| password.has(tag))
         })
@@ -246,10 +246,10 @@ impl Record {
 
     /// Returns the password version that was read last, before or after a bind.
     pub(crate) fn last_version(&self) -> Option<PasswordVersion> {
-        let held_back = self.held_back().next().and_then(|held| Some((held.at, held.presented.version?)));
+        let throttled = self.throttled().next().and_then(|held| Some((held.at, held.presented.version?)));
         self.latest(EventKind::version)
             .into_iter()
-            .chain(held_back)
+            .chain(throttled)
             .max_by_key(|(at, _)| *at)
             .map(|(_, version)| version)
     }
@@ -284,7 +284,7 @@ impl Record {
     pub(crate) fn hold_began(&self, spent: u32) -> Option<Tick> {
         let is_answer =
             |event: &&AccountEvent| matches!(event.kind, EventKind::Succeeded { .. } | EventKind::Failed(_));
-        let mut since = self.without_held_back().rev().take_while(|event| !is_answer(event));
+        let mut since = self.without_throttled().rev().take_while(|event| !is_answer(event));
         since.find(|event| event.kind == EventKind::HoldBegan { spent }).map(|event| event.at)
     }
 }
@@ -292,7 +292,7 @@ impl Record {
 /// Lookups for the guess limit.
 impl Record {
     pub(crate) fn guess_counts(&self) -> impl Iterator<Item = (Tick, GuessCount)> {
-        self.without_held_back().filter_map(|event| match event.kind {
+        self.without_throttled().filter_map(|event| match event.kind {
             EventKind::Guesses(count) => Some((event.at, count)),
             _ => None,
         })
@@ -307,7 +307,7 @@ impl Record {
     /// Returns the sources that have guessed during this prevented lockout.
     pub(crate) fn guessing_sources(&self, lock: &PreventedLock) -> impl Iterator<Item = (Tick, GuessingSource)> {
         let began = lock.began;
-        self.without_held_back().rev().take_while(move |event| event.at > began).filter_map(|event| match event.kind {
+        self.without_throttled().rev().take_while(move |event| event.at > began).filter_map(|event| match event.kind {
             EventKind::GuessingSource(source) => Some((event.at, source)),
             _ => None,
         })
@@ -335,7 +335,7 @@ mod tests {
             (0..3_u32).prop_map(|spent| EventKind::HoldBegan { spent }),
             (0..5_u64, 0..3_u8).prop_map(|(tag, tries)| {
                 let (password, source) = (PasswordTag(tag), SourceTag(1));
-                EventKind::HeldBack {
+                EventKind::Throttled {
                     presented: PresentedPassword { password, source, version: None, is_stale: false },
                     tries,
                 }

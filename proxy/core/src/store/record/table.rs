@@ -215,7 +215,7 @@ mod tests {
     fn guess(number: u64) -> AccountEvent {
         let presented =
             PresentedPassword { password: PasswordTag(number), source: SourceTag(1), version: None, is_stale: false };
-        AccountEvent { at: Tick(10 + number), kind: EventKind::HeldBack { presented, tries: 1 } }
+        AccountEvent { at: Tick(10 + number), kind: EventKind::Throttled { presented, tries: 1 } }
     }
 
     fn log_in(table: &mut RecordTable, number: u64) {

@@ -30,7 +30,10 @@ fn advice(health: &AddressHealth, opened: u64, last_heard: u64, is_another_healt
 #[test]
 fn two_failed_checks_make_a_server_degraded_and_one_successful_check_makes_it_healthy() {
     assert!(checked(&[Entry, Fails(51)]).is_healthy());
-    assert_eq!(checked(&[Unanswered(Duration::from_secs(3)), Fails(52)]).sickness(), Some(Sickness::BaseFails(52)));
+    assert_eq!(
+        checked(&[Unanswered(Duration::from_secs(3)), Fails(52)]).degradation(),
+        Some(Degradation::BaseFails(52))
+    );
     assert!(checked(&[Missing, Missing, Entry]).is_healthy());
 }
 
@@ -44,8 +47,8 @@ fn an_empty_replica_cannot_replace_a_server_that_has_failed_during_its_last_chec
 
 #[test]
 fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interrupted() {
-    let hidden = |reader| View { reader, ..view(&[Missing]) };
-    let logged_in = |answer| hidden(ReaderView::LoggedIn(view(&[answer]).anonymous));
+    let hidden = |service_account| View { service_account, ..view(&[Missing]) };
+    let logged_in = |answer| hidden(ServiceAccountView::LoggedIn(view(&[answer]).anonymous));
     let timeout = Unanswered(Duration::from_secs(3));
     let table = [
         (view(&[Entry, Entry]), view(&[timeout]), view(&[Missing, Missing])),
@@ -53,7 +56,7 @@ fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interr
         (view(&[Entry]), view(&[BaseAnswer::Dropped]), view(&[Missing])),
         (view(&[Entry]), view(&[BaseAnswer::Errs(80)]), view(&[Missing])),
         (logged_in(Entry), logged_in(timeout), logged_in(Missing)),
-        (logged_in(Entry), hidden(ReaderView::Unanswered), hidden(ReaderView::Missing)),
+        (logged_in(Entry), hidden(ServiceAccountView::Unanswered), hidden(ServiceAccountView::Missing)),
         (view(&[BaseAnswer::Synchronized]), view(&[BaseAnswer::CsnUnanswered]), view(&[BaseAnswer::Unsynchronized])),
     ];
     for (complete, interrupted, empty) in table {
@@ -90,14 +93,14 @@ fn a_change_at_all_servers_does_not_count_against_the_one_that_is_checked_first(
 
 #[test]
 fn a_replica_still_counts_as_empty_when_one_service_account_login_is_unanswered() {
-    let hidden = |reader| View { reader, ..view(&[Missing]) };
-    let other = hidden(ReaderView::LoggedIn(view(&[Entry]).anonymous));
+    let hidden = |service_account| View { service_account, ..view(&[Missing]) };
+    let other = hidden(ServiceAccountView::LoggedIn(view(&[Entry]).anonymous));
     let mut replica = AddressHealth::default();
-    assert!(!is_healthy_beside(&mut replica, &hidden(ReaderView::Missing), &other, 0));
-    for own in [hidden(ReaderView::Unanswered), hidden(ReaderView::Missing)] {
+    assert!(!is_healthy_beside(&mut replica, &hidden(ServiceAccountView::Missing), &other, 0));
+    for own in [hidden(ServiceAccountView::Unanswered), hidden(ServiceAccountView::Missing)] {
         replica.observe(Observation::Checked { view: own, began: ProcessTick(0) });
         replica.diagnose(&[&shown(&other)], &HealthCheck::default(), ProcessTick(0));
-        assert_eq!(replica.sickness(), Some(Sickness::Empty));
+        assert_eq!(replica.degradation(), Some(Degradation::Empty));
         assert_eq!(replica.entries_to_prove(b"uid=ann,dc=0"), ["uid=ann,dc=0"]);
     }
     assert!(is_healthy_beside(&mut replica, &other, &other, 0));
@@ -105,10 +108,10 @@ fn a_replica_still_counts_as_empty_when_one_service_account_login_is_unanswered(
 
 #[test]
 fn a_replica_still_counts_as_empty_when_the_other_server_disables_anonymous_access() {
-    let closed = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Missing]) };
+    let closed = View { service_account: ServiceAccountView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Missing]) };
     let mut replica = checked(&[Missing, Missing]);
     replica.diagnose(&[&shown(&closed)], &HealthCheck::default(), ProcessTick(15_000));
-    assert_eq!(replica.sickness(), Some(Sickness::Empty));
+    assert_eq!(replica.degradation(), Some(Degradation::Empty));
     assert!(is_healthy_beside(&mut replica, &closed, &closed, 20_000));
 }
 
@@ -131,12 +134,12 @@ fn a_server_with_hidden_entries_looks_empty_again_if_another_accepts_a_login_it_
     health.failed(Failure::Timeout, &HealthCheck::default(), now);
     assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"], "for a login that has waited through a pause");
     health.observe(Observation::ShowedEntry);
-    health.observe(Observation::RefusedGoodPassword { login, is_distrusted: true, now });
+    health.observe(Observation::RefusedGoodPassword { login, is_suspect: true, now });
     check(&mut health, Missing, 15_000);
     assert!(health.is_healthy() && health.entries_to_prove(b"uid=ann,dc=0").is_empty());
     health.observe(Observation::LoginElsewhere { login, is_accepted: true, now });
     check(&mut health, Missing, 20_000);
-    assert_eq!(health.sickness(), Some(Sickness::Empty));
+    assert_eq!(health.degradation(), Some(Degradation::Empty));
 }
 
 /// Returns whether the server is healthy after two checks in which it shows `own` and another server shows `other`.
@@ -158,8 +161,8 @@ fn is_healthy_compared_with(health: &mut AddressHealth, own: &View, other: &Comp
 
 #[test]
 fn a_server_lacking_only_the_service_account_stays_healthy_after_a_pause_but_not_a_restart() {
-    let own = View { reader: ReaderView::Missing, ..view(&[Entry]) };
-    let other = View { reader: ReaderView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Entry]) };
+    let own = View { service_account: ServiceAccountView::Missing, ..view(&[Entry]) };
+    let other = View { service_account: ServiceAccountView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Entry]) };
     let mut health = AddressHealth::default();
     assert!(!is_healthy_beside(&mut health, &own, &other, 5_000));
     assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["uid=ann,dc=0"]);

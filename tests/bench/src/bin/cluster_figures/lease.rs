@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bindproxy_core::cluster::event::Permission;
-use bindproxy_core::decision::ask_owner::LEASE_DEADLINE;
+use bindproxy_core::decision::ask_coordinator::LEASE_DEADLINE;
 use bindproxy_core::store::Conclusion;
 
 use super::fleet::{Fleet, attempt, handle, now};

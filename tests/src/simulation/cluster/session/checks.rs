@@ -117,9 +117,9 @@ impl World {
                 StoreEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
                 StoreEffect::Purged { cause: PurgeCause::LastGoodFailed, .. } => side_effects.others_purged = true,
                 StoreEffect::Purged { cause, .. } => return Err(format!("the answer to {pair:?} purges: {cause:?}")),
-                StoreEffect::UpstreamDistrusted { .. } => {
+                StoreEffect::UpstreamSuspect { .. } => {
                     side_effects.trust_turned = true;
-                    self.report.distrusted += 1;
+                    self.report.suspect += 1;
                 }
                 StoreEffect::UpstreamTrusted { .. } => side_effects.trust_turned = true,
                 _ => {}
@@ -218,12 +218,12 @@ impl World {
         self.check_ended(slot, session, format_args!("fails: {error:?}"))?;
         let is_calm = !self.plan.faults.directory
             && self.plan.coordination != Coordination::Local
-            && self.plan.owners_answer_in_time()
+            && self.plan.coordinators_answer_in_time()
             && self.now > self.views_changed + REQUEST_TIMEOUT + 2 * SECOND;
         match error {
             FlowError::TimedOut if !is_calm => Ok(()),
             FlowError::TimedOut => Err(format!("a session of node {slot} waited for ten seconds for nothing")),
-            FlowError::OwnerUnreachable if self.plan.coordination == Coordination::Strict => Ok(()),
+            FlowError::CoordinatorUnreachable if self.plan.coordination == Coordination::Strict => Ok(()),
             _ => Err(format!("session {} of node {slot} has no reason to fail with {error:?}", session.id)),
         }
     }

@@ -1,6 +1,6 @@
 //! The flow's view of a process and of the bind being served.
 
-use bindproxy_core::cluster::owners::Owner;
+use bindproxy_core::cluster::coordinators::Coordinator;
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request};
@@ -32,7 +32,7 @@ pub(super) struct Presented<'a> {
     session: u64,
     bind: &'a Bind,
     now: Tick,
-    asks_owners: bool,
+    asks_coordinators: bool,
 }
 
 impl Presented<'_> {
@@ -70,18 +70,18 @@ impl Driver for Presented<'_> {
     }
 
     fn is_owned_by_peer(&self, credential: &Credential) -> bool {
-        self.asks_owners && self.process.node.owners().owner_of(credential) != Owner::Myself
+        self.asks_coordinators && self.process.node.coordinators().coordinator_of(credential) != Coordinator::Myself
     }
 
     fn members(&self) -> u32 {
-        self.process.node.owners().count()
+        self.process.node.coordinators().count()
     }
 }
 
 impl World {
     pub(super) fn driver<'a>(&self, process: &'a Process, session: u64, bind: &'a Bind) -> Presented<'a> {
-        let asks_owners = self.plan.coordination != Coordination::Local && self.fault != Some(Fault::NobodyAsks);
-        Presented { process, session, bind, now: process.clock.tick(self.now), asks_owners }
+        let asks_coordinators = self.plan.coordination != Coordination::Local && self.fault != Some(Fault::NobodyAsks);
+        Presented { process, session, bind, now: process.clock.tick(self.now), asks_coordinators }
     }
 }
 
@@ -90,7 +90,7 @@ impl Process {
     /// process at which no bind is under way.
     pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> Option<bool> {
         let (bind, mut out) = (Bind::new(pair), Output::default());
-        let driver = Presented { process: self, session: 0, bind: &bind, now, asks_owners: false };
+        let driver = Presented { process: self, session: 0, bind: &bind, now, asks_coordinators: false };
         let FirstLookup::Open(mut flow, _) = driver.begin(&mut out) else { return Some(true) };
         flow.abandon(&self.cache, now, &mut out);
         (!grants_extra_try(&out.effects, now)).then_some(false)

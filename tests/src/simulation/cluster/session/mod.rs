@@ -2,7 +2,7 @@
 //!
 //! While a session waits, it is in one of the process's three tables: `parked`, `asking` or `upstream`.
 
-mod ask_owner;
+mod ask_coordinator;
 mod await_equal;
 mod checks;
 mod driver;
@@ -13,7 +13,7 @@ use bindproxy_core::cluster::message::AskId;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Output, Step, StepResult};
 
-pub(super) use self::ask_owner::Asking;
+pub(super) use self::ask_coordinator::Asking;
 pub(super) use self::await_equal::Parked;
 use self::checks::EndedAttempt;
 use self::driver::Bind;
@@ -50,7 +50,7 @@ impl World {
     pub(super) fn present(&mut self, slot: usize, id: u64, pair: Pair) -> Result<(), String> {
         let Some(process) = self.processes[slot].as_ref().filter(|process| process.serves()) else { return Ok(()) };
         let bind = Bind::new(match self.fault {
-            Some(Fault::StrangersAreRefused) if id.is_multiple_of(64) => (pair.0, pair.1 + 1),
+            Some(Fault::OtherPasswordsAreRefused) if id.is_multiple_of(64) => (pair.0, pair.1 + 1),
             Some(Fault::VersionsAreMixed) => (pair.0, password(pair)),
             _ => pair,
         });
@@ -60,7 +60,7 @@ impl World {
         self.note_at(slot, || format!("session {id} presents {pair:?}"));
         self.check_extra_try(slot, pair, &out.effects)?;
         match begun {
-            FirstLookup::Remembered(verdict) | FirstLookup::Stopped(verdict) => {
+            FirstLookup::Remembered(verdict) | FirstLookup::Blocked(verdict) => {
                 self.publish(slot, out.effects);
                 self.check_remembered(slot, id, pair, verdict.code())
             }
@@ -98,7 +98,7 @@ impl World {
         self.pass_on(slot, &mut session, out, None)?;
         match step {
             Step::AwaitIdentical(()) => self.await_equal(slot, session),
-            Step::AskOwner => self.ask_owner(slot, session),
+            Step::AskCoordinator => self.ask_coordinator(slot, session),
             Step::Send { .. } => self.send(slot, session),
             Step::Refuse { verdict, .. } => self.check_refused(slot, &session, verdict.code()),
             Step::Fail(error) => self.check_failed(slot, &session, error),

@@ -8,7 +8,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 pub(crate) const HOST: &str = "ldap1.example.org";
 /// The password of all people, and of Apache's service account.
 pub(crate) const PASSWORD: &str = "right";
-const READER: &str = "cn=bindproxy,ou=services,dc=example,dc=org";
+const SERVICE_ACCOUNT: &str = "cn=bindproxy,ou=services,dc=example,dc=org";
 const NO_LOCKOUT: &str = "cn=no-lockout,ou=services,dc=example,dc=org";
 
 /// Starts a slapd with the guide's policy, which shows its entries only to Apache and the proxy's service account.
@@ -17,7 +17,7 @@ pub(crate) fn start() -> Upstream {
     let directory = Upstream::start(Settings {
         shows_lockout: true,
         names: vec![HOST.to_owned()],
-        access: vec![rule_for_the_reader(), for_apache],
+        access: vec![rule_for_the_service_account(), for_apache],
         ..Settings::default()
     });
     let policy = [
@@ -34,14 +34,14 @@ pub(crate) fn start() -> Upstream {
 }
 
 /// Returns the access rule in step 3 of the page that prepares OpenLDAP, with its lines of LDIF unfolded.
-fn rule_for_the_reader() -> String {
+fn rule_for_the_service_account() -> String {
     let page = std::fs::read_to_string(repository().join("docs/prepare-openldap.md")).expect("read the page");
     let (_, rest) = page.split_once("olcAccess: {0}").expect("an access rule");
     let (rule, _) = rest.split_once("\nLDIF").expect("its end");
     rule.replace("\n ", "")
 }
 
-pub(crate) fn create_accounts(slapd: &Slapd, reader_password: &str, test_password: &str) {
+pub(crate) fn create_accounts(slapd: &Slapd, service_account_password: &str, test_password: &str) {
     let admin = &mut slapd.admin();
     front::add(admin, "ou=services,dc=example,dc=org", &[("objectClass", "organizationalUnit")]);
     let policy = [
@@ -51,8 +51,12 @@ pub(crate) fn create_accounts(slapd: &Slapd, reader_password: &str, test_passwor
         ("pwdLockout", "FALSE"),
     ];
     front::add(admin, NO_LOCKOUT, &policy);
-    front::add(admin, READER, &[("objectClass", "person"), ("sn", "bindproxy"), ("userPassword", reader_password)]);
-    exempt(slapd, READER);
+    front::add(
+        admin,
+        SERVICE_ACCOUNT,
+        &[("objectClass", "person"), ("sn", "bindproxy"), ("userPassword", service_account_password)],
+    );
+    exempt(slapd, SERVICE_ACCOUNT);
     slapd.add_user("lockout-test", test_password);
 }
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::{Network, Waiter};
+use crate::cluster::coordinators::{Coordinator, Coordinators};
 use crate::cluster::event::{NodeEvent, Permission};
 use crate::cluster::message::AskId;
-use crate::cluster::owners::{Owner, Owners};
 use crate::store::verdict::tests::verdict;
 use crate::store::{Conclusion, Credential, Decision, FlushScope, Outcome, Release, Source};
 
@@ -80,12 +80,20 @@ fn a_lease_is_revoked_when_its_holder_hangs() {
 fn binds_continue_when_a_coordinator_dies_or_hangs() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
-    let owner = network.pods[0].node.settings.node;
+    let coordinator = network.pods[0].node.settings.node;
     network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
     network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
-    assert_ne!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "it is not asked again");
+    assert_ne!(
+        network.pods[1].node.coordinators().coordinator_of(&credential),
+        Coordinator::Other(coordinator),
+        "it is not asked again"
+    );
     network.run();
-    assert_eq!(network.pods[1].node.owners().owner_of(&credential), Owner::Other(owner), "until it is heard of");
+    assert_eq!(
+        network.pods[1].node.coordinators().coordinator_of(&credential),
+        Coordinator::Other(coordinator),
+        "until it is heard of"
+    );
     assert!(network.pods[0].node.leases_are_empty(), "what it granted too late was withdrawn");
     network.permits(1);
     network.handle(1, NodeEvent::Ask { ask: AskId(9), credential });
@@ -96,11 +104,13 @@ fn binds_continue_when_a_coordinator_dies_or_hangs() {
 /// Returns a name that pod 0 coordinates, and that pod 2 coordinates once pod 0 is gone.
 fn passes_from_0_to_2(network: &Network) -> Credential {
     let node = |at: usize| network.pods[at].node.settings.node;
-    let survivors = Owners::new(node(1), [node(2)], network.pods[1].node.settings.keys, false);
+    let survivors = Coordinators::new(node(1), [node(2)], network.pods[1].node.settings.keys, false);
     (0..)
         .map(|number| network.credential(&format!("cn=user{number}"), "stale"))
-        .filter(|credential| network.pods[1].node.owners().owner_of(credential) == Owner::Other(node(0)))
-        .find(|credential| survivors.owner_of(credential) == Owner::Other(node(2)))
+        .filter(|credential| {
+            network.pods[1].node.coordinators().coordinator_of(credential) == Coordinator::Other(node(0))
+        })
+        .find(|credential| survivors.coordinator_of(credential) == Coordinator::Other(node(2)))
         .unwrap()
 }
 
@@ -112,8 +122,9 @@ fn after_a_lease_timeout_a_member_coordinates_itself_until_the_next_coordinator_
     network.cut(0, 2);
     network.handle(1, NodeEvent::Ask { ask: AskId(7), credential });
     network.handle(1, NodeEvent::Withdrawn { ask: AskId(7), timed_out: true });
-    let owns =
-        |network: &Network| [1, 2].map(|at| network.pods[at].node.owners().owner_of(&credential) == Owner::Myself);
+    let owns = |network: &Network| {
+        [1, 2].map(|at| network.pods[at].node.coordinators().coordinator_of(&credential) == Coordinator::Myself)
+    };
     assert_eq!(owns(&network), [true, true]);
     network.run();
     assert_eq!(owns(&network), [false, true]);

@@ -13,10 +13,10 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
+use crate::cluster::coordinators::Coordinator;
 use crate::cluster::event::{Direction, LinkId, NodeEffect, NodeEvent, Permission};
 use crate::cluster::message::{AskId, KeyId, KeyIds, MemberPhase, Message, NodeId};
 use crate::cluster::node::{Node, NodeSettings};
-use crate::cluster::owners::Owner;
 use crate::store::verdict::tests::verdict;
 use crate::store::{
     BindCache, Conclusion, Credential, Decision, LdapVersion, Lease, Origin, Outcome, Release, Source, StorePolicy,
@@ -191,7 +191,7 @@ impl Network {
                 | NodeEffect::Merged(_)
                 | NodeEffect::Refreshed
                 | NodeEffect::Searches(_)
-                | NodeEffect::OwnersChanged
+                | NodeEffect::CoordinatorsChanged
                 | NodeEffect::MembersChanged
                 | NodeEffect::Count(_) => {}
             }
@@ -256,12 +256,12 @@ impl Network {
         }
     }
 
-    /// Returns a name that pod `owner` coordinates in the view of pod `at`.
-    fn name_owned_by(&self, at: usize, owner: usize) -> Credential {
-        let node = self.pods[owner].node.settings.node;
+    /// Returns a name that pod `coordinator` coordinates in the view of pod `at`.
+    fn name_owned_by(&self, at: usize, coordinator: usize) -> Credential {
+        let node = self.pods[coordinator].node.settings.node;
         (0..)
             .map(|number| self.credential(&format!("cn=user{number}"), "stale"))
-            .find(|credential| self.pods[at].node.owners().owner_of(credential) == Owner::Other(node))
+            .find(|credential| self.pods[at].node.coordinators().coordinator_of(credential) == Coordinator::Other(node))
             .unwrap()
     }
 

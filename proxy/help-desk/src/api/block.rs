@@ -1,0 +1,35 @@
+//! The sources that the guess limit has blocked for an account, as `explain` reports them.
+
+use serde::{Deserialize, Serialize};
+
+/// Every password of the account is refused from some sources, or from all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BlockReport {
+    pub all_sources: bool,
+    /// The blocked sources. Empty if all sources are blocked.
+    pub sources: Vec<BlockedSource>,
+    /// The end of the prevented lockout, in RFC 3339, UTC.
+    pub until: String,
+    /// The time remaining until `until`.
+    pub remaining_seconds: u64,
+    /// The guesses that were counted in this prevented lockout.
+    pub guesses: u32,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BlockedSource {
+    /// The address, or `local` for a unix socket.
+    pub source: String,
+    /// Its name in `applications` or `sources` of the configuration, as in `Mail server`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_name: Option<String>,
+    /// True if `source_name` is one of `applications`. The application is then blocked at every address, and `source`
+    /// is an address from which it has guessed, or `::` if that is not known.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_application: bool,
+    /// How to find the client behind the source.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<String>,
+}
