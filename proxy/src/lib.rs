@@ -7,7 +7,7 @@
 //! client → listener  accept, admit, PROXY header, TLS
 //!        → session   read the request
 //!        → gate      may it go to a directory?
-//!        → cluster   ask the member that owns the name
+//!        → cluster   ask the coordinating member
 //!        → upstream  send it
 //!        → gate      learn from the answer
 //!        → session   answer
@@ -26,6 +26,7 @@ pub mod clock;
 pub mod cluster;
 pub mod config;
 pub mod demo;
+pub mod directory_server;
 pub mod gate;
 pub mod listener;
 mod log_throttle;
@@ -37,6 +38,7 @@ mod refusal;
 mod relay;
 pub mod search_cache;
 pub mod server;
+mod service_account;
 mod session;
 pub mod spent_tokens;
 mod statistics;

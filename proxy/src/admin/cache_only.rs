@@ -8,9 +8,9 @@ use bindproxy_help_desk::words;
 use futures_util::future::join_all;
 
 use crate::config::Config;
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::ServiceAccount;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::permits::Permits;
+use crate::service_account::ServiceAccount;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 

@@ -7,10 +7,10 @@ use bindproxy_core::store::VerdictRules;
 use bindproxy_core::time::ProcessTick;
 
 use crate::config::{Config, Directory};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::answer_fault::AnswerFault;
 use crate::upstream::check::trial_bind;
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::Target;
-use crate::upstream::server::answer_fault::AnswerFault;
 use crate::upstream::targets::Targets;
 
 /// The maximum number of base DNs below which a test bind is tried. It matters only for a server that rejects all of

@@ -7,8 +7,8 @@ use bindproxy_core::account::Directory;
 use crate::codec::dn::Dn;
 use crate::codec::search::{Filter, Scope, Search};
 use crate::config::{Config, People};
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::service_account::{ReadError, ServiceAccount};
+use crate::directory_server::connection::UpstreamConnection;
+use crate::service_account::{ReadError, ServiceAccount};
 
 const NO_ATTRIBUTES: &[&str] = &["1.1"];
 const REFERRAL: u32 = 10;

@@ -6,10 +6,10 @@ use std::time::Duration;
 use bindproxy_core::account::{Directory, policy_discovery, suffixes};
 use bindproxy_help_desk::api::{CheckFinding, CheckResult};
 
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::Target;
-use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::ServiceAccount;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::Permits;
+use crate::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 
 pub(crate) struct OmittedSuffix {

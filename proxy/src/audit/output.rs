@@ -14,9 +14,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use super::file::{AppendError, Appender};
 use super::lines::Lines;
 use crate::config::{AuditFormat, AuditOutput, ServerNameError, SyslogServer};
+use crate::directory_server::connection::connect::{ConnectError, Dialer, encrypt};
+use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::net::stream::Transport;
-use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
-use crate::upstream::server::{TargetAddress, TargetTls};
 use crate::worker::settings::Settings;
 
 /// Time limit for connecting to the syslog server, and for sending one batch.

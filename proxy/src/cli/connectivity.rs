@@ -12,12 +12,12 @@ use crate::admin::{cache_only, connectivity};
 use crate::cli::Outcome;
 use crate::clock::Clock;
 use crate::config::{Directory, Loaded};
+use crate::directory_server::connection::connect::Dialer;
 use crate::metrics::Metrics;
 use crate::relay::Relays;
+use crate::service_account::ServiceAccount;
 use crate::upstream::check::checker;
-use crate::upstream::connection::connect::Dialer;
 use crate::upstream::safety::Circumstances;
-use crate::upstream::service_account::ServiceAccount;
 use crate::upstream::targets::Targets;
 use crate::worker::settings::Settings;
 

@@ -11,9 +11,9 @@ use bindproxy_terminal::safe;
 use crate::cli::{ProbeArgs, standalone};
 use crate::clock::Clock;
 use crate::config::{HostPort, KeyExchange, TlsVersion, read_limited, server_name_of};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::tls::{self, Trust};
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::{TargetAddress, TargetTls};
 
 const LDAP_PORT: u16 = 389;
 const LDAPS_PORT: u16 = 636;

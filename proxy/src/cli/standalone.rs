@@ -7,14 +7,14 @@ use rand::Rng as _;
 
 use crate::codec::search::Entry;
 use crate::config::UpstreamPolicy;
+use crate::directory_server::affinity::UpstreamHash;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::answer_watch::AnswerWatch;
+use crate::directory_server::target::mark::CheckMark;
+use crate::directory_server::target::own_identity::OwnIdentityProofs;
+use crate::directory_server::target::{Target, TargetAddress, TargetState, TargetTls};
 use crate::metrics::Metrics;
 use crate::upstream::check::{self, CheckError};
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::select::affinity::UpstreamHash;
-use crate::upstream::server::answer_watch::AnswerWatch;
-use crate::upstream::server::mark::CheckMark;
-use crate::upstream::server::own_identity::OwnIdentityProofs;
-use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
 
 /// The target's name in metrics, which are never shown.
 const NAME: &str = "probe";

@@ -14,7 +14,7 @@ use super::directory::{self, ALICE};
 use super::screen::{Screen, Tone};
 use super::{DemoError, ensure_port_is_free};
 use crate::codec::code;
-use crate::upstream::server::TargetTls;
+use crate::directory_server::target::TargetTls;
 
 /// Number of failures that lock an account, until the directory is started again.
 const THRESHOLD: u32 = 3;

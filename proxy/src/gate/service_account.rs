@@ -12,7 +12,7 @@ use super::Gate;
 use super::attempt::Attempt;
 use super::lease::NoLease;
 use crate::codec::code;
-use crate::upstream::service_account::coordinator::{Asked, Coordinator, Refused, Report};
+use crate::service_account::coordinator::{Asked, Coordinator, Refused, Report};
 
 pub struct ServiceAccountCoordinator(pub Arc<Gate>);
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::bind_sockets::{self, BindError, BoundSocket};
 use crate::config::{Listener, WhenDown};
-use crate::upstream::reachability::Port;
+use crate::directory_server::reachability::Port;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 

@@ -9,11 +9,11 @@ use super::Relay;
 use super::target::{Target, result_of};
 use super::targets::Targets;
 use crate::config::SendProxyProtocol;
+use crate::directory_server::connection::connect::{ConnectError, Dialer, encrypt};
 use crate::metrics::RelayResult;
 use crate::net::proxy_protocol::{self, Ends};
 use crate::net::stream::Transport;
 use crate::tls::TlsFault;
-use crate::upstream::connection::connect::{ConnectError, Dialer, encrypt};
 
 /// The targets that a client has not tried yet.
 pub(super) struct Choice {

@@ -22,8 +22,8 @@ use tokio::task::JoinHandle;
 pub use self::targets::RelayError;
 use self::targets::Targets;
 use crate::config::{self, Loaded};
+use crate::directory_server::connection::connect::{ConnectError, Dialer};
 use crate::metrics::{Metrics, RelayMetrics};
-use crate::upstream::connection::connect::{ConnectError, Dialer};
 
 /// One relay that a listener uses.
 pub struct Relay {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Relays, dial};
-use crate::upstream::connection::connect::Dialer;
+use crate::directory_server::connection::connect::Dialer;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 

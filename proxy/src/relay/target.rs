@@ -6,14 +6,14 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
 use crate::config::HealthCheck;
+use crate::directory_server::affinity::UpstreamHash;
+use crate::directory_server::connection::connect::ConnectError;
+use crate::directory_server::health::availability::{Availability, ProbeResult, Transition};
+use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::metrics::{ConnectFailure, RelayResult, RelayTargetMetrics};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
-use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::health::availability::{Availability, ProbeResult, Transition};
 use crate::upstream::select::Candidate;
-use crate::upstream::select::affinity::UpstreamHash;
-use crate::upstream::server::{TargetAddress, TargetTls};
 
 pub(super) struct Target {
     pub(super) name: Arc<str>,

@@ -9,10 +9,10 @@ use thiserror::Error;
 
 use super::target::Target;
 use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Strategy};
+use crate::directory_server::affinity::UpstreamHash;
+use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::metrics::Metrics;
-use crate::upstream::select::affinity::UpstreamHash;
 use crate::upstream::select::{self, Candidate};
-use crate::upstream::server::{TargetAddress, TargetTls};
 
 /// A relay that cannot work on this host. Nothing has changed.
 #[derive(Debug, Error)]

@@ -9,8 +9,8 @@ use tokio::task::JoinHandle;
 
 use super::reload::Reloader;
 use crate::clock::Clock;
+use crate::directory_server::connection::connect::Dialer;
 use crate::upstream::check::refresh;
-use crate::upstream::connection::connect::Dialer;
 use crate::worker::settings::Settings;
 
 /// The longest time until an upstream that a reload has added is noticed.

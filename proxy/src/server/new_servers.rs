@@ -16,16 +16,16 @@ use parking_lot::Mutex;
 
 use crate::admin::logins::{LoginProblem, Logins};
 use crate::config::{Loaded, Upstream};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::health::view::{ServiceAccountView, View};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::suffixes::different_directories;
 use crate::gate::ServiceAccountCoordinator;
 use crate::metrics::Metrics;
+use crate::service_account::{ServerChange, ServiceAccount, Trial};
 use crate::upstream::check::{self, diagnosis};
-use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
-use crate::upstream::health::view::{ServiceAccountView, View};
-use crate::upstream::server::Target;
-use crate::upstream::server::suffixes::different_directories;
-use crate::upstream::service_account::{ServerChange, ServiceAccount, Trial};
 use crate::upstream::targets::Targets;
 use crate::worker::Shared;
 

@@ -11,11 +11,11 @@ use super::link::AttachError;
 use super::sharing::Class;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
+use crate::directory_server::target::session_slots::HeldByClients;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::{Closing, End, Refusal, Unanswered};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::CheckoutError;
-use crate::upstream::server::session_slots::HeldByClients;
 use crate::worker::sessions::Phase;
 
 impl Session {

@@ -8,10 +8,10 @@ use bindproxy_core::time::ProcessTick;
 
 use super::link::Login;
 use super::{Next, Session};
+use crate::directory_server::health::advice::Advice;
 use crate::metrics::UpstreamResult;
 use crate::refusal::{Closing, Unanswered};
 use crate::upstream::attachment::Attachment;
-use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::Phase;
 
 impl Session {

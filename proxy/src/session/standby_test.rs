@@ -14,9 +14,9 @@ use super::findings::Findings;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, code, op, result};
+use crate::directory_server::health::address::Observation;
 use crate::metrics::UpstreamResult;
 use crate::refusal::Unanswered;
-use crate::upstream::health::address::Observation;
 
 /// A client that gives up sooner than this is no evidence that the server is slow.
 const MIN_WAIT_OF_CLIENT: Duration = Duration::from_secs(1);

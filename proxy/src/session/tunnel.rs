@@ -9,9 +9,9 @@ use bindproxy_core::time::ProcessTick;
 
 use super::link::OwnConnection;
 use super::{Next, Session};
+use crate::directory_server::health::advice::Advice;
 use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End, Unanswered};
-use crate::upstream::health::advice::Advice;
 use crate::worker::sessions::{Command, Phase};
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.

@@ -6,9 +6,9 @@ use bindproxy_core::time::ProcessTick;
 
 use super::{Next, Session};
 use crate::config::WhenDown;
+use crate::directory_server::health::address::Observation;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::{Closing, End, Unanswered};
-use crate::upstream::health::address::Observation;
 
 /// While the proxy's port is open, a client that gets no answer keeps its connection for at least this long. Dovecot
 /// reconnects without a pause, and would do so hundreds of times a second.

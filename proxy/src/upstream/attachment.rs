@@ -7,14 +7,14 @@ use std::task::{Context, Poll, ready};
 
 use bindproxy_core::time::ProcessTick;
 
-use super::connection::exclusive::ExclusiveConnection;
-use super::connection::{PROBE_AFTER_IDLE, ServerState};
-use super::server::Target;
-use super::server::addresses::Address;
-use super::server::route::Route;
 use super::shared::channel::Channel;
 use super::shared::membership::Membership;
 use crate::codec::build;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::{PROBE_AFTER_IDLE, ServerState};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::route::Route;
 use crate::net::stream::Liveness;
 
 /// The message ID of the proxy's own abandon requests, which get no answer.

@@ -10,12 +10,12 @@ use bindproxy_core::account::Directory;
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
 
-use super::connection::UpstreamConnection;
-use super::connection::connect::Dialer;
-use super::server::Target;
-use super::server::permits::Permits;
-use super::service_account::{ReadError, ServiceAccount};
 use super::unpooled_reads::InquiryError;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::Permits;
+use crate::service_account::{ReadError, ServiceAccount};
 
 /// `None` if the server was not asked.
 pub(super) type SurveyResult = Option<Result<Arc<Directory>, InquiryError>>;

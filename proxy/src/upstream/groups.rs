@@ -8,10 +8,7 @@ use rand::RngExt as _;
 use zeroize::Zeroizing;
 
 use super::attachment::Attachment;
-use super::connection::exclusive::ExclusiveConnection;
 use super::pool::{CheckoutError, Need, Pool};
-use super::server::TargetState;
-use super::server::session_slots::{HeldByClients, SlotKind};
 use super::shared::channel::Channel;
 use super::shared::group::anonymous::Found;
 use super::shared::group::{Group, Kind, Limits, Resources};
@@ -20,6 +17,9 @@ use super::shared::pool_pressure;
 use super::shared::queue::Serial;
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::TargetState;
+use crate::directory_server::target::session_slots::{HeldByClients, SlotKind};
 
 pub struct Groups {
     resources: Rc<Resources>,

@@ -8,8 +8,8 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
 use super::check::probe;
-use super::connection::connect::Dialer;
 use super::targets::Targets;
+use crate::directory_server::connection::connect::Dialer;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// The least time between two probes if a client waits for one.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bindproxy_core::account::{Directory, controller};
 use bindproxy_terminal::safe;
 
-use super::server::Target;
 use super::targets::Targets;
+use crate::directory_server::target::Target;
 
 /// Returns the problem and its remedy if `target` gets unknown passwords although the PDC emulator is another server.
 ///

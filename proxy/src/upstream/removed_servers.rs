@@ -7,9 +7,9 @@ use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::Endpoints;
 use super::discover::listing::UNLISTED_GRACE;
-use super::server::route::{Route, Routes, Standing};
-use super::server::{Target, TargetAddress, TargetState};
 use super::targets::{Removal, Targets};
+use crate::directory_server::target::route::{Route, Routes, Standing};
+use crate::directory_server::target::{Target, TargetAddress, TargetState};
 
 /// Updates the standing of all routes. Called every second.
 pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {

@@ -4,8 +4,8 @@ use bindproxy_core::account::assessment::{self, Observed, Options, Survey};
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::Safety;
 
-use super::server::Target;
 use super::targets::Targets;
+use crate::directory_server::target::Target;
 
 /// What the assessment needs to know besides the servers.
 #[derive(Clone, Copy, Debug)]

@@ -10,10 +10,10 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 
-use super::connection::connect::Dialer;
-use super::server::permits::Permits;
 use super::targets::Targets;
 use super::unpooled_reads;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::permits::Permits;
 
 /// A search that ends within this time causes no probe.
 const PROBE_AFTER: Duration = Duration::from_millis(500);

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::connection::connect::Dialer;
-use super::server::Target;
-use super::server::route::{Route, Standing};
 use super::targets::Targets;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::route::{Route, Standing};
 
 /// Passes what is known about the `previous` servers on to the new ones of `next` at the same addresses. Returns the
 /// servers that are really gone.

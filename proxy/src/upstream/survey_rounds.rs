@@ -10,14 +10,14 @@ use bindproxy_core::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
 use bindproxy_core::account::{Directory, Lockout};
 use bindproxy_status::{Access, AccessReason, Safety};
 
-use super::connection::connect::Dialer;
 use super::safety::{self, Circumstances};
-use super::server::Target;
-use super::service_account::{ReadError, own_expiry};
 use super::targets::Targets;
 use super::unpooled_reads::InquiryError;
 use super::{concurrent_surveys, pdc_emulator};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
 use crate::metrics::Metrics;
+use crate::service_account::{ReadError, own_expiry};
 
 /// The interval of the surveys while the service account is rejected, so that the end of its lockout is noticed soon.
 const INTERVAL_WHILE_REFUSED: Duration = Duration::from_secs(15);

@@ -9,20 +9,20 @@ use bindproxy_core::store::VerdictRules;
 use bindproxy_core::time::ProcessTick;
 
 use super::discover::endpoints::{Endpoints, TargetError};
-use super::health::address::Observation;
-use super::health::advice::{Advice, Situation};
 use super::select;
-use super::select::affinity::NameHash;
-use super::server::addresses::Address;
-use super::server::mark::{CheckMark, Origin};
-use super::server::route::{Route, Standing};
-use super::server::session_slots::HeldByClients;
-use super::server::suffixes;
-use super::server::{Target, TargetState};
-use super::service_account::ServiceAccount;
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
+use crate::directory_server::affinity::NameHash;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::advice::{Advice, Situation};
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::mark::{CheckMark, Origin};
+use crate::directory_server::target::route::{Route, Standing};
+use crate::directory_server::target::session_slots::HeldByClients;
+use crate::directory_server::target::suffixes;
+use crate::directory_server::target::{Target, TargetState};
 use crate::metrics::Metrics;
+use crate::service_account::ServiceAccount;
 
 /// The order in which servers are tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,12 +6,12 @@ use std::time::Duration;
 use bindproxy_core::account::{AccountState, Directory};
 use thiserror::Error;
 
-use super::connection::connect::{ConnectError, Dialer};
-use super::server::Target;
-use super::server::permits::Permit;
-use super::service_account::search::Found;
-use super::service_account::{ReadError, ServiceAccount};
 use crate::codec::search::Search;
+use crate::directory_server::connection::connect::{ConnectError, Dialer};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::Permit;
+use crate::service_account::search::Found;
+use crate::service_account::{ReadError, ServiceAccount};
 
 #[derive(Debug, Error)]
 pub enum InquiryError {

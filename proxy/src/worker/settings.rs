@@ -12,13 +12,13 @@ use super::applications::Applications;
 use super::sessions::TimeLimits;
 use crate::cluster::mesh::dial_plan::MAX_ADDRESSES;
 use crate::config::{self, AuditOperation, CertificateExpiry, Config, Loaded, Upstream};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::mark::CheckMark;
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};
 use crate::tls::ServerConfigs;
 use crate::upstream::check::refresh;
-use crate::upstream::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::TargetError;
-use crate::upstream::server::mark::CheckMark;
 use crate::upstream::targets::Targets;
 
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.

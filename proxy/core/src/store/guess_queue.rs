@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bind_that_blocks_waiting_is_skipped_and_releases_no_other_bind() {
+    fn a_bind_that_stops_waiting_is_skipped_and_releases_no_other_bind() {
         let queues = GuessQueues::new(1);
         let mut places = enter(&queues, &[7, 7, 8, 9, 9]);
         let next = [2, 3, 0, 1].map(|position| queues.leave(places[position].take().unwrap()));

@@ -10,10 +10,10 @@ use bindproxy_help_desk::finding::Account;
 
 use super::directory_lookup::{DirectoryLookup, LookupError};
 use super::name_search::NameSearch;
-use crate::upstream::server::Target;
-use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::search::Found;
-use crate::upstream::service_account::{ReadError, SearchLimit};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::Permits;
+use crate::service_account::search::Found;
+use crate::service_account::{ReadError, SearchLimit};
 
 /// The answer of one upstream about an account.
 pub(super) struct Asked {

@@ -10,12 +10,12 @@ use bindproxy_help_desk::words::NOT_RESPONDING;
 use thiserror::Error;
 
 use crate::codec::search::{Entry, Search};
+use crate::directory_server::connection::connect::{ConnectError, Dialer};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::{Permit, Permits};
 use crate::log_throttle::LogThrottle;
-use crate::upstream::connection::connect::{ConnectError, Dialer};
-use crate::upstream::server::Target;
-use crate::upstream::server::permits::{Permit, Permits};
-use crate::upstream::service_account::search::Found;
-use crate::upstream::service_account::{ReadError, SearchLimit, ServiceAccount};
+use crate::service_account::search::Found;
+use crate::service_account::{ReadError, SearchLimit, ServiceAccount};
 use crate::upstream::silence::Probes;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads::{self, InquiryError};

@@ -16,7 +16,7 @@ use super::Api;
 use super::accounts::Asked;
 use super::directory_lookup::LookupError;
 use crate::config::{CacheMode, Config, SprayingMode, UnresolvedNames};
-use crate::upstream::service_account::ReadError;
+use crate::service_account::ReadError;
 
 /// The state on which a bind at one server would be decided.
 pub(super) struct Basis {

@@ -8,11 +8,11 @@ use bindproxy_terminal::Escaped;
 
 use crate::admin::logins::Logins;
 use crate::clock::Clock;
+use crate::directory_server::target::Target;
 use crate::metrics::labels::DegradedReason;
+use crate::service_account::own_expiry;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::safety::{self, Circumstances};
-use crate::upstream::server::Target;
-use crate::upstream::service_account::own_expiry;
 use crate::upstream::targets::Targets;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;

@@ -18,7 +18,7 @@ use crate::cli::quote;
 use crate::cli::{Outcome, connectivity};
 use crate::clock::Clock;
 use crate::config::{self, Config, Loaded};
-use crate::upstream::connection::connect::Dialer;
+use crate::directory_server::connection::connect::Dialer;
 
 /// The files stay in place if a check fails, because its fix is often a change to them.
 pub(super) async fn join(arguments: &JoinArgs, out: &mut impl Write) -> Result<Outcome, ClusterError> {

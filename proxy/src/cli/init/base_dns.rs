@@ -8,10 +8,10 @@ use bindproxy_terminal::whole;
 
 use crate::cli::error::InitError;
 use crate::codec::search::Search;
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::server::Target;
-use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::ServiceAccount;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::Permits;
+use crate::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 
 /// A directory responds to a hidden entry as it does to a missing one. So a base DN is accepted if its whole naming

@@ -20,11 +20,11 @@ use crate::admin::omitted_suffixes::{self, OmittedSuffix};
 use crate::cli::connectivity;
 use crate::cli::error::InitError;
 use crate::config::{self, DirectoryLogin, Loaded};
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::target::permits::Permits;
 use crate::metrics::Metrics;
-use crate::upstream::connection::connect::Dialer;
+use crate::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::upstream::safety;
-use crate::upstream::server::permits::Permits;
-use crate::upstream::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::upstream::unpooled_reads::{self, InquiryError};
 use crate::worker::settings::Settings;
 

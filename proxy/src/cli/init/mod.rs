@@ -28,7 +28,7 @@ use super::Outcome;
 use super::error::InitError;
 use super::output::Output;
 use crate::clock::Clock;
-use crate::upstream::connection::connect::Dialer;
+use crate::directory_server::connection::connect::Dialer;
 
 /// Runs `init`. After an error, no file has been written.
 pub fn run(arguments: &InitArgs, out: &mut impl Write, err: &mut impl Write) -> anyhow::Result<Outcome> {

@@ -15,10 +15,10 @@ use crate::cli::error::InitError;
 use crate::cli::standalone;
 use crate::codec::search::Entry;
 use crate::config::{KeyExchange, TlsVersion, UpstreamTlsMode, server_name_of};
+use crate::directory_server::connection::connect::{ConnectError, Dialer};
+use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::tls::{self, Presented, Sha256Fingerprint, TlsFault, Trust};
 use crate::upstream::check::{self, CheckError};
-use crate::upstream::connection::connect::{ConnectError, Dialer};
-use crate::upstream::server::{TargetAddress, TargetTls};
 
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 const REFERS_TO_CLEARTEXT: &str = "is a domain controller, so the proxy must connect with LDAPS. Otherwise, it refers \

@@ -13,6 +13,7 @@ use super::site::address_of;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::config::{ListenerTls, Loaded, WhenDown};
+use crate::directory_server::target::addresses::Address;
 use crate::metrics::Metrics;
 use crate::net::simulated::Pipe;
 use crate::net::stream::Transport;
@@ -21,7 +22,6 @@ use crate::server::reload::Reloader;
 use crate::server::{coordinate_service_account, upkeep};
 use crate::session::Session;
 use crate::session::listener::ListenerContext;
-use crate::upstream::server::addresses::Address;
 use crate::worker::settings::{self, Settings};
 use crate::worker::{Shared, Worker, WorkerHandle};
 

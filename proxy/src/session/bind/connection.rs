@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::BindExchange;
+use crate::directory_server::affinity::NameHash;
 use crate::net::stream::Liveness;
 use crate::refusal::Unanswered;
 use crate::session::link::{Login, OwnConnection};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::select::affinity::NameHash;
 
 impl BindExchange<'_> {
     /// Returns a connection on which the bind may be sent. `simple` says what to ask the pool for if it is a simple

@@ -22,11 +22,11 @@ use super::BindExchange;
 use super::answer::{Account, Answer};
 use super::simple::SimpleBind;
 use crate::codec::code;
+use crate::directory_server::affinity::NameHash;
+use crate::directory_server::health::address::Observation;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
 use crate::refusal::Unanswered;
-use crate::upstream::health::address::Observation;
-use crate::upstream::select::affinity::NameHash;
-use crate::upstream::service_account::obstacle_in;
+use crate::service_account::obstacle_in;
 
 /// If an account's lock is free, it is granted within this time, even by another member. A bind keeps its connection
 /// for this long, so that it need not read the account again.

@@ -5,9 +5,9 @@ use bindproxy_core::store::Verdict;
 use super::BindExchange;
 use super::answer::{Account, Answer};
 use crate::codec::{code, edit};
+use crate::directory_server::connection::{ExchangeError, PolicyControl};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
-use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::bind_report::ForwardedBind;
 

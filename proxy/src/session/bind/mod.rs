@@ -34,8 +34,8 @@ use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::op;
 use crate::config::WhenDown;
+use crate::directory_server::affinity::NameHash;
 use crate::refusal::{Refusal, Unanswered};
-use crate::upstream::select::affinity::NameHash;
 
 /// One bind, from its plan to the client's answer. The session does nothing else meanwhile.
 pub(super) struct BindExchange<'a> {

@@ -10,18 +10,18 @@ use bindproxy_core::decision::{Found, Read};
 use bindproxy_core::store::record::ServerTags;
 
 use super::BindExchange;
+use crate::directory_server::connection::ExchangeError;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::health::degradation::Degradation;
+use crate::directory_server::health::view::BindAnswer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 use crate::refusal::Unanswered;
+use crate::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::session::link::OwnConnection;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::ExchangeError;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::health::degradation::Degradation;
-use crate::upstream::health::view::BindAnswer;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::service_account::{ReadError, ServiceAccount, is_patient};
 
 /// Time limit for a read that the bind can do without. If the soft lockout needs the read, the request timeout applies
 /// instead.

@@ -15,8 +15,8 @@ use crate::gate::NewBlock;
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, Refusal, Unanswered};
+use crate::service_account::{is_about_account, obstacle_in};
 use crate::session::Session;
-use crate::upstream::service_account::{is_about_account, obstacle_in};
 
 /// The diagnostic messages with which Active Directory and FreeIPA report a locked account.
 const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];

@@ -5,12 +5,12 @@ use super::login::Login;
 use super::paging::Paging;
 use crate::codec::frame::Peek;
 use crate::codec::{extended, oid};
+use crate::directory_server::target::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
 use crate::session::sharing::{Class, is_harmless, is_listing};
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::server::session_slots::HeldByClients;
 use crate::worker::Worker;
 
 /// Why no connection could be attached for a request. The login is unchanged.

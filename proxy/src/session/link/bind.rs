@@ -11,13 +11,13 @@ use bindproxy_core::store::Verdict;
 use super::UpstreamLink;
 use super::login::{Layer, Login};
 use crate::codec::bind::Bind;
+use crate::directory_server::connection::ExchangeError;
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::ExchangeError;
 use crate::upstream::pool::{Canary, CheckoutError, Need, Pool};
-use crate::upstream::server::addresses::Address;
-use crate::upstream::server::session_slots::HeldByClients;
 use crate::upstream::shared::membership::Membership;
 use crate::worker::Worker;
 

@@ -5,9 +5,9 @@
 //! connection, and never gets a second one.
 
 use super::UpstreamLink;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::net::stream::Liveness;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::worker::Worker;
 

@@ -11,15 +11,15 @@ use std::time::Duration;
 use super::UpstreamLink;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::{ExchangeError, PolicyControl};
 use crate::net::stream::{Liveness, Transport};
 use crate::net::tunnel::{Broken, Transferred, Tunnel};
+use crate::service_account::ServiceAccount;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::connection::{ExchangeError, PolicyControl};
 use crate::upstream::pool::Pool;
 use crate::upstream::pool::probing_read::ProbedRead;
 use crate::upstream::routing::Routing;
-use crate::upstream::service_account::ServiceAccount;
 
 /// Sends requests and receives answers. The methods are those of [`Attachment`].
 pub struct Traffic<'a>(&'a mut Attachment);

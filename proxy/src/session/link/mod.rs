@@ -22,8 +22,8 @@ use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
 use self::paging::Paging;
+use crate::directory_server::target::TargetState;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::server::TargetState;
 
 /// A client's identity at the directory, its upstream connection, and the state that ties it to that connection.
 pub struct UpstreamLink {

@@ -5,9 +5,9 @@
 
 use super::UpstreamLink;
 use super::login::Login;
+use crate::directory_server::connection::ServerState;
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::connection::ServerState;
 use crate::upstream::pool::Pool;
 
 impl UpstreamLink {

@@ -6,9 +6,9 @@ use bindproxy_core::time::ProcessTick;
 use super::UpstreamLink;
 use crate::codec::frame::Peek;
 use crate::codec::{edit, oid, op};
+use crate::directory_server::target::route::Progress;
 use crate::session::sharing::Class;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::server::route::Progress;
 use crate::upstream::shared::membership::Membership;
 
 impl UpstreamLink {

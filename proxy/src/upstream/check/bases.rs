@@ -9,9 +9,9 @@ use super::MESSAGE_ID;
 use super::trial_bind::{TrialBind, is_within};
 use crate::codec::search::{Entry, Filter, Search};
 use crate::codec::{build, code};
-use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, is_server_fault};
-use crate::upstream::service_account::{CheckLogin, ServiceAccount};
+use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
+use crate::directory_server::health::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, is_server_fault};
+use crate::service_account::{CheckLogin, ServiceAccount};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";

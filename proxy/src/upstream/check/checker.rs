@@ -18,14 +18,14 @@ use super::bases::Inspection;
 use super::diagnosis::diagnose;
 use super::trial_bind::TrialBind;
 use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::view::{ServiceAccountView, View};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 use crate::upstream::check::{self, CheckError};
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::connection::implicit_login::FirstUse;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::view::{ServiceAccountView, View};
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
 use crate::upstream::targets::Targets;
 
 /// With health checks disabled, the rootDSE is still read at this interval. `requestPasswordPolicy: Auto` and

@@ -8,14 +8,14 @@ use bindproxy_status::UpstreamReason;
 use super::CheckError;
 use crate::codec::code;
 use crate::codec::frame::FrameError;
+use crate::directory_server::connection::ExchangeError;
+use crate::directory_server::connection::connect::ConnectError;
+use crate::directory_server::connection::implicit_login::OwnIdentityError;
+use crate::directory_server::health::outage::Failure;
+use crate::directory_server::health::server::Fault;
+use crate::directory_server::target::{Target, TargetAddress};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
-use crate::upstream::connection::ExchangeError;
-use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::connection::implicit_login::OwnIdentityError;
-use crate::upstream::health::outage::Failure;
-use crate::upstream::health::server::Fault;
-use crate::upstream::server::{Target, TargetAddress};
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
@@ -201,11 +201,11 @@ mod tests {
 
     use super::*;
     use crate::config::UpstreamPolicy;
+    use crate::directory_server::affinity::UpstreamHash;
+    use crate::directory_server::target::TargetState;
+    use crate::directory_server::target::answer_watch::AnswerWatch;
+    use crate::directory_server::target::own_identity::OwnIdentityProofs;
     use crate::metrics::Metrics;
-    use crate::upstream::select::affinity::UpstreamHash;
-    use crate::upstream::server::TargetState;
-    use crate::upstream::server::answer_watch::AnswerWatch;
-    use crate::upstream::server::own_identity::OwnIdentityProofs;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {
         let target = Target {

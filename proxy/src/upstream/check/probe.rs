@@ -9,12 +9,12 @@ use futures_util::stream::FuturesUnordered;
 
 use super::diagnosis::diagnose;
 use super::{CheckError, read_root_at, send_unbind};
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::connection::implicit_login::FirstUse;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::outage::Failure;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::outage::Failure;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 use crate::upstream::targets::Targets;
 
 /// Returns true as soon as one server answers.

@@ -6,7 +6,7 @@ use tokio::task::JoinSet;
 
 use super::checker::Round;
 use crate::config::HealthCheck;
-use crate::upstream::connection::connect::Dialer;
+use crate::directory_server::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::listing::Listing;
 use crate::upstream::discover::lookup;
@@ -98,11 +98,11 @@ mod tests {
     use bindproxy_core::time::ProcessTick;
 
     use super::*;
+    use crate::directory_server::target::mark::CheckMark;
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
     use crate::upstream::check::diagnosis::silence;
     use crate::upstream::discover::listing::{Addresses, Answer};
-    use crate::upstream::server::mark::CheckMark;
 
     fn loaded(domain: &str, previous: Option<&Targets>) -> Arc<Targets> {
         let text = format!(

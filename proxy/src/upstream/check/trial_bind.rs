@@ -15,12 +15,12 @@ use super::{MESSAGE_ID, send_unbind};
 use crate::codec::bind::Bind;
 use crate::codec::dn::Dn;
 use crate::codec::{code, result};
-use crate::upstream::connection::connect::Dialer;
-use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::health::view::{BaseAnswer, Bases, BindAnswer, View};
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::{Address, SuspiciousBind};
-use crate::upstream::server::permits::Permits;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
+use crate::directory_server::health::view::{BaseAnswer, Bases, BindAnswer, View};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::{Address, SuspiciousBind};
+use crate::directory_server::target::permits::Permits;
 use crate::upstream::targets::Targets;
 
 pub(super) struct TrialBind {

@@ -10,13 +10,13 @@ use super::listing::{ListedServer, Listing};
 use super::rank::{self, Rank};
 use super::source::DnsSource;
 use crate::config::{Loaded, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode};
+use crate::directory_server::affinity::{NameHash, UpstreamHash};
+use crate::directory_server::target::answer_watch::AnswerWatch;
+use crate::directory_server::target::own_identity::OwnIdentityProofs;
+use crate::directory_server::target::{Target, TargetAddress, TargetState, TargetTls};
 use crate::metrics::{Metrics, UpstreamMetrics};
 use crate::tls::Trust;
 use crate::upstream::select::Candidate;
-use crate::upstream::select::affinity::{NameHash, UpstreamHash};
-use crate::upstream::server::answer_watch::AnswerWatch;
-use crate::upstream::server::own_identity::OwnIdentityProofs;
-use crate::upstream::server::{Target, TargetAddress, TargetState, TargetTls};
 
 /// The server name of an upstream cannot appear in a certificate.
 #[derive(Debug, Error)]

@@ -3,7 +3,7 @@
 use rand::Rng;
 
 use crate::config::Strategy;
-use crate::upstream::select::affinity::NameHash;
+use crate::directory_server::affinity::NameHash;
 use crate::upstream::select::{self, Candidate};
 
 /// The priority and the weight of an SRV record. All addresses of a name have the default.
@@ -45,7 +45,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::upstream::select::affinity::UpstreamHash;
+    use crate::directory_server::affinity::UpstreamHash;
 
     #[test]
     fn endpoints_are_ordered_by_priority_with_weight_zero_last_within_a_priority() {

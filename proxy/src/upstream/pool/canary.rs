@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::checkout::ConnectTimeouts;
 use super::{Need, Pool, SLOT_RETURN_WAIT};
 use crate::codec::bind::Bind;
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::server::Target;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::Target;
 
 /// Why a bind goes to a server that looks empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,15 +7,15 @@ use bindproxy_core::time::ProcessTick;
 use tokio::sync::SemaphorePermit;
 
 use super::{Failure, Need, Pool, ReclaimRequest, Waiting};
+use crate::directory_server::connection::connect::ConnectError;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::probe::PROBE_TIMEOUT;
+use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
+use crate::directory_server::target::permits::{Grant, Permit};
+use crate::directory_server::target::session_slots::SessionSlot;
 use crate::upstream::check::{self, CheckError, ConnectOptions};
-use crate::upstream::connection::connect::ConnectError;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::connection::probe::PROBE_TIMEOUT;
-use crate::upstream::connection::{ExchangeError, UpstreamConnection};
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
-use crate::upstream::server::permits::{Grant, Permit};
-use crate::upstream::server::session_slots::SessionSlot;
 
 /// How long a request waits for a server.
 #[derive(Clone, Copy, Debug)]

@@ -7,13 +7,13 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::{Need, Pool};
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::probe::PROBE_TIMEOUT;
+use crate::directory_server::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::permits::{Grant, Handover};
 use crate::net::stream::Liveness;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::connection::probe::PROBE_TIMEOUT;
-use crate::upstream::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
-use crate::upstream::health::address::Observation;
-use crate::upstream::server::Target;
-use crate::upstream::server::permits::{Grant, Handover};
 
 /// How long a connection that sharing has made unnecessary is kept for the next login before it is closed.
 const SURPLUS_IDLE_TIMEOUT: Duration = Duration::from_millis(800);

@@ -25,16 +25,16 @@ use tokio::sync::{Notify, Semaphore};
 pub use self::canary::Canary;
 use self::checkout::ConnectTimeouts;
 use super::check::ConnectOptions;
-use super::connection::UpstreamConnection;
-use super::connection::connect::Dialer;
-use super::connection::exclusive::ExclusiveConnection;
-use super::connection::implicit_login::FirstUse;
 use super::routing::Routing;
-use super::select::affinity::NameHash;
-use super::server::session_slots::{HeldByClients, SlotKind};
-use super::server::{Target, TargetState};
 use super::targets::{Targets, Tier};
 use crate::codec::bind::Bind;
+use crate::directory_server::affinity::NameHash;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::connect::Dialer;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::target::session_slots::{HeldByClients, SlotKind};
+use crate::directory_server::target::{Target, TargetState};
 use crate::metrics::Metrics;
 
 /// The purpose for which a session wants a connection.

@@ -12,11 +12,11 @@ use bindproxy_core::account::AccountState;
 use bindproxy_core::time::ProcessTick;
 
 use super::Pool;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::connection::probe::PROBE_TIMEOUT;
-use crate::upstream::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
-use crate::upstream::server::Target;
-use crate::upstream::service_account::{ReadError, ServiceAccount};
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::connection::probe::PROBE_TIMEOUT;
+use crate::directory_server::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::directory_server::target::Target;
+use crate::service_account::{ReadError, ServiceAccount};
 
 /// The result of a read, unless its connection turned out to be dead.
 pub type ProbedRead = Result<Result<AccountState, ReadError>, FailedProbe>;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use bindproxy_core::time::ProcessTick;
 
 use super::{Need, Pool};
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::server::{Target, idle_limit};
-use crate::upstream::service_account::ServiceAccount;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::{Target, idle_limit};
+use crate::service_account::ServiceAccount;
 
 /// A worker replaces each connection that a read uses, until it has this many idle ones at the server.
 pub(super) const MAX_SPARES_OF_WORKER: usize = 4;

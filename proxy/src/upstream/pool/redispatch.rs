@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::checkout::ConnectTimeouts;
 use super::{Need, Pool, SLOT_RETURN_WAIT};
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 use crate::upstream::check;
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
 use crate::upstream::routing::redispatch::is_alternative;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
 use crate::upstream::targets::Tier;
 
 impl Pool {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::{Pool, SLOT_RETURN_WAIT, Waiting};
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::server::Target;
-use crate::upstream::server::session_slots::{HeldByClients, SessionSlot, SlotKind};
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
 
 /// How long a login waits for a slot while other sessions are being asked to share their connections.
 const SHARING_WAIT: Duration = Duration::from_secs(1);

@@ -8,23 +8,23 @@ use super::Routing;
 use super::redispatch::hash_of;
 use crate::codec::bind::Bind;
 use crate::codec::code;
+use crate::directory_server::connection::ExchangeError;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::degradation::{Degradation, Diagnosis};
+use crate::directory_server::health::failed_logins::lacks_logon_server;
+use crate::directory_server::health::outage::Failure;
+use crate::directory_server::health::view::BindAnswer;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 use crate::upstream::check::diagnosis::silence;
-use crate::upstream::connection::ExchangeError;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::degradation::{Degradation, Diagnosis};
-use crate::upstream::health::failed_logins::lacks_logon_server;
-use crate::upstream::health::outage::Failure;
-use crate::upstream::health::view::BindAnswer;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
 
 /// A bind that was sent, and what came of it.
 pub struct ForwardedBind<'a> {
     pub bind: &'a Bind,
     /// `Ok(None)` if the answer is not a readable LDAPResult.
     pub result: Result<Option<&'a Verdict>, &'a ExchangeError>,
-    /// [`crate::upstream::server::TargetState::answer_count`] from before the bind.
+    /// [`crate::directory_server::target::TargetState::answer_count`] from before the bind.
     pub answers_before: u64,
     pub adds_password_policy: bool,
 }

@@ -1,17 +1,17 @@
 //! Reacts when a standby rejects a write. If the primary is down, it is checked more often. If the primary looks empty,
 //! that client's next login goes there as a canary, and may show that it only hides its entries. The rules are in
-//! [`crate::upstream::health::canary_login`].
+//! [`crate::directory_server::health::canary_login`].
 
 use std::sync::Arc;
 
 use super::Routing;
 use super::redispatch::hash_of;
 use crate::codec::bind::{Bind, Method};
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::health::address::Observation;
-use crate::upstream::health::canary_login::CanaryLogins;
-use crate::upstream::select::affinity::NameHash;
-use crate::upstream::server::Target;
+use crate::directory_server::affinity::NameHash;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::canary_login::CanaryLogins;
+use crate::directory_server::target::Target;
 
 impl Routing {
     /// Notes that a standby has refused a write.

@@ -13,18 +13,18 @@ use bindproxy_core::time::ProcessTick;
 
 use super::check::CheckError;
 use super::check::diagnosis::diagnose;
-use super::connection::connect::ConnectError;
-use super::connection::exclusive::ExclusiveConnection;
-use super::health::address::Observation;
-use super::health::advice::Advice;
-use super::health::outage::Failure;
-use super::health::view::is_server_fault;
 use super::removed_servers;
-use super::select::affinity::NameHash;
-use super::server::Target;
-use super::server::route::Route;
 use super::targets::{Removal, Targets};
 use crate::clock::Clock;
+use crate::directory_server::affinity::NameHash;
+use crate::directory_server::connection::connect::ConnectError;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::advice::Advice;
+use crate::directory_server::health::outage::Failure;
+use crate::directory_server::health::view::is_server_fault;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::route::Route;
 
 /// The servers of the active configuration, as one worker sees them.
 pub struct Routing {

@@ -1,7 +1,7 @@
 //! Sends a login that has failed at one server to another, to find out whether the server or the password was at fault.
 //!
 //! The proxy never repeats a bind, because the directory might count it twice. So the redispatch happens when the
-//! client itself sends the same name and password again. The rules are in [`crate::upstream::health::failed_logins`].
+//! client itself sends the same name and password again. The rules are in [`crate::directory_server::health::failed_logins`].
 
 use std::sync::{Arc, LazyLock};
 
@@ -10,9 +10,9 @@ use zeroize::Zeroizing;
 
 use super::Routing;
 use crate::codec::bind::Bind;
-use crate::upstream::health::failed_logins::LoginHash;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
+use crate::directory_server::health::failed_logins::LoginHash;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
 
 impl Routing {
     /// Returns true if so many logins fail at some server that it matters how they end at the others.

@@ -16,11 +16,11 @@ use super::group::paging::NEXT_PAGE_TIMEOUT;
 use super::membership::Membership;
 use super::queue::{ChannelQueue, Interruption};
 use crate::config::SharingMode;
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::connection::exclusive::ExclusiveConnection;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::server::route::Route;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::route::Route;
 
 #[must_use]
 pub struct Channel {

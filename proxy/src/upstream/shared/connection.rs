@@ -15,13 +15,13 @@ use super::pace::{Pace, Pacer};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{build, frame, op, paged};
+use crate::directory_server::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::route::{Progress, Route};
+use crate::directory_server::target::session_slots::SessionSlot;
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
-use crate::upstream::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::server::route::{Progress, Route};
-use crate::upstream::server::session_slots::SessionSlot;
 
 /// After reading this many bytes of answers, the connection yields so that the sessions can pass them on.
 pub const YIELD_AFTER_BYTES: usize = 64 * 1024;

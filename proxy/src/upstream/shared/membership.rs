@@ -11,8 +11,8 @@ use bindproxy_core::time::ProcessTick;
 use super::group::{Group, Kind};
 use super::queue::Serial;
 use crate::config::SharingMode;
-use crate::upstream::server::candidates::Candidate;
-use crate::upstream::server::{Target, TargetState};
+use crate::directory_server::target::candidates::Candidate;
+use crate::directory_server::target::{Target, TargetState};
 
 /// While a group shares connections even without a shortage, its idle sessions check at this interval whether they are
 /// due to share.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::group::Resources;
 use crate::config::SharingMode;
-use crate::upstream::server::Target;
-use crate::upstream::server::candidates::Demand;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::candidates::Demand;
 
 /// The interval between rounds. The first sessions of a group that start sharing free no connection, so a shortage
 /// takes several rounds.

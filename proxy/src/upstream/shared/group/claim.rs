@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Group;
-use crate::upstream::connection::UpstreamConnection;
+use crate::directory_server::connection::UpstreamConnection;
 use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 

@@ -19,12 +19,12 @@ use std::task::{Poll, Waker};
 use super::connection::{PagingPlace, Role, SharedConnection, YIELD_AFTER_BYTES};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
-use crate::upstream::connection::UpstreamConnection;
-use crate::upstream::health::advice::Advice;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::health::advice::Advice;
+use crate::directory_server::target::Target;
+use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::session_slots::SessionSlot;
 use crate::upstream::pool::Pool;
-use crate::upstream::server::Target;
-use crate::upstream::server::addresses::Address;
-use crate::upstream::server::session_slots::SessionSlot;
 use crate::upstream::targets::Targets;
 
 /// The part of `upstreamPolicy.sharing` that applies to one worker.

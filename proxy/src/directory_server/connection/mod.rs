@@ -1,0 +1,499 @@
+//! A connection to a directory server, and the identity that decides who may use it next.
+
+pub(crate) mod bound_as;
+pub(crate) mod connect;
+pub(crate) mod exclusive;
+pub(crate) mod implicit_login;
+mod message_ids;
+pub(crate) mod probe;
+pub(crate) mod race;
+
+use std::borrow::Cow;
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bindproxy_core::store::Verdict;
+use bindproxy_core::time::ProcessTick;
+use thiserror::Error;
+use tokio::io::AsyncWriteExt;
+
+use self::bound_as::{BoundAs, ServiceAccountId};
+use self::message_ids::MessageIds;
+use super::target::Target;
+use super::target::addresses::Address;
+use super::target::permits::Permit;
+use super::target::route::Route;
+use super::target::session_slots::SessionSlot;
+use crate::clock::Clock;
+use crate::codec::bind::Bind;
+use crate::codec::frame::{self, FrameError, Peek};
+use crate::codec::{build, code, edit, extended, oid, op, result};
+use crate::metrics::labels::PoolState;
+use crate::net::stream::Transport;
+
+/// Size limit of an answer that is read whole (to a bind or an extended operation). Search entries are streamed and
+/// have no limit here.
+pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
+/// The message ID with which the proxy builds its own requests. The connection sends each under a new one.
+const OWN_MESSAGE_ID: u32 = message_ids::FIRST_OWN_ID;
+/// The minimum size of a read. It is small because the buffer is zeroed before each read and wiped after it, and most
+/// answers are short.
+const MIN_READ_BYTES: usize = 1024;
+const MAX_READ_BYTES: usize = 4096;
+/// After this long without an answer, a load balancer or a firewall may have silently dropped the connection.
+pub const PROBE_AFTER_IDLE: Duration = Duration::from_secs(2);
+
+/// The state that the directory may keep from clients' requests on a connection, apart from the login. A bind does not
+/// clear it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ServerState {
+    None,
+    /// Requests were sent, and their session has not declared whether they left any state.
+    Unchecked,
+    /// A sort, a virtual list view, a transaction, an unfinished paged search, or something that the proxy does not
+    /// know.
+    Lasting,
+}
+
+/// Says whether the password policy control is added to a bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PolicyControl {
+    AsSent,
+    Added,
+}
+
+/// Why an exchange with a directory ended without an answer. The connection cannot be used afterwards.
+#[derive(Debug, Error)]
+pub enum ExchangeError {
+    #[error("connection lost: {0}")]
+    Lost(#[from] io::Error),
+    #[error("no answer within {} s", (.0.as_secs_f32() * 10.0).round() / 10.0)]
+    Timeout(Duration),
+    /// A Notice of Disconnection (RFC 4511 section 4.4.1).
+    #[error("the directory sent a notice of disconnection")]
+    Disconnected,
+    #[error("not an LDAP answer: {0}")]
+    Garbage(#[from] FrameError),
+}
+
+/// A connection to one upstream. It stays on the worker whose event loop its socket is registered with.
+pub struct UpstreamConnection {
+    pub(crate) transport: Transport,
+    pub(crate) target: Arc<Target>,
+    pub(crate) address: Arc<Address>,
+    pub(crate) opened: ProcessTick,
+    /// `None` until the TLS handshake has finished.
+    pub(crate) route: Option<Arc<Route>>,
+    /// Bytes that were received but not passed on yet: at most the start of a message.
+    pub(crate) unread: Vec<u8>,
+    /// The permission to keep the connection for longer than a bind takes.
+    pub(crate) slot: Option<SessionSlot>,
+    bound_as: BoundAs,
+    has_carried_bind: bool,
+    pub(crate) message_ids: MessageIds,
+    /// The value of [`super::target::loop_guard::LoopGuard::loops_found`] when the connection was opened.
+    loops_found: u64,
+    pub(crate) server_state: ServerState,
+    /// The name of the domain controller at the other end, once it was asked.
+    pub(crate) controller: Option<Arc<str>>,
+    /// The time limit of a probe that is sent together with the next search.
+    pub(crate) probe_with_next_search: Option<Duration>,
+    clock: Clock,
+    last_answer: ProcessTick,
+    state: PoolState,
+    /// True if sharing has made the connection unnecessary, and no session has needed it since.
+    pub(crate) is_surplus: bool,
+    /// True if the connection serves one client and is then closed.
+    pub(crate) is_dedicated: bool,
+    /// `None` for a health check's connection, which does not count toward any limit.
+    permit: Option<Permit>,
+}
+
+impl UpstreamConnection {
+    /// Wraps a new connection. It is anonymous (RFC 4513 section 4), unless the directory logs in the proxy by the
+    /// connection itself.
+    pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
+        let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
+        Self {
+            loops_found: target.state.loop_guard.loops_found(),
+            transport,
+            target,
+            address,
+            opened: clock.now(),
+            route: None,
+            unread: Vec::new(),
+            controller: None,
+            probe_with_next_search: None,
+            slot: None,
+            bound_as,
+            has_carried_bind: false,
+            message_ids: MessageIds::default(),
+            server_state: ServerState::None,
+            clock,
+            last_answer: clock.now(),
+            state: PoolState::Busy,
+            is_surplus: false,
+            is_dedicated: false,
+            permit: None,
+        }
+    }
+
+    /// Attaches a permit to a new connection, so that it counts among the connections that serve clients.
+    #[must_use]
+    pub(crate) fn admitted(mut self, permit: Permit) -> Self {
+        self.target.state.addresses.prefer(&self.address);
+        self.target.metrics.busy.inc();
+        self.address.count_in();
+        self.permit = Some(permit);
+        self
+    }
+
+    fn note_answer(&mut self) {
+        self.last_answer = self.clock.now();
+        if self.permit.is_some() {
+            self.address.note_received(self.last_answer);
+        }
+    }
+
+    /// Returns whether another session may use the connection.
+    pub fn is_reusable(&self) -> bool {
+        self.server_state == ServerState::None && self.is_clean() && !self.has_bad_address()
+    }
+
+    /// Returns whether the connection is clean: its identity is known, no answer is outstanding, and it cannot lead
+    /// back to this proxy. A dedicated connection never is, because it must serve no other client.
+    pub fn is_clean(&self) -> bool {
+        !self.is_dedicated
+            && self.bound_as != BoundAs::Unknown
+            && self.unread.is_empty()
+            && self.loops_found == self.target.state.loop_guard.loops_found()
+    }
+
+    /// Returns whether a new connection to the same server would lead to a better address.
+    pub(crate) fn has_better_address(&self) -> bool {
+        let addresses = &self.target.state.addresses;
+        !self.address.is_healthy()
+            && (addresses.may_be_healthy()
+                || (self.address.lacks_entries() && !addresses.complete(self.clock.now()).is_empty()))
+    }
+
+    /// Returns whether the connection must not be checked out, because of what is known about its address.
+    fn has_bad_address(&self) -> bool {
+        self.has_better_address() || (!self.address.is_healthy() && self.address.health().is_untrusted())
+    }
+
+    /// Returns whether the directory runs the next operation as anonymous.
+    pub fn is_anonymous(&self) -> bool {
+        self.bound_as == BoundAs::Anonymous
+    }
+
+    /// Returns whether the directory runs the next operation as this service account.
+    pub(crate) fn is_service_account(&self, service_account: ServiceAccountId) -> bool {
+        self.bound_as == BoundAs::ServiceAccount(service_account)
+    }
+
+    /// Prevents the connection from being reused by another session.
+    pub fn taint(&mut self) {
+        self.bound_as = BoundAs::Unknown;
+    }
+
+    /// Moves the connection to another state in the metrics.
+    pub(crate) fn count_as(&mut self, state: PoolState) {
+        self.target.metrics.connections(self.state).dec();
+        self.target.metrics.connections(state).inc();
+        self.state = state;
+    }
+
+    /// Marks the connection as idle.
+    pub(crate) fn mark_idle(&mut self) {
+        self.count_as(PoolState::Idle);
+    }
+
+    /// Marks the connection as checked out.
+    pub(crate) fn mark_checked_out(&mut self) {
+        self.count_as(PoolState::Busy);
+        self.is_surplus = false;
+    }
+
+    /// Returns the time since the directory last sent something.
+    pub fn idle_for(&self, now: ProcessTick) -> Duration {
+        now.since(self.last_answer)
+    }
+
+    /// Returns whether the connection has been idle for so long that a firewall may have dropped it.
+    pub(crate) fn needs_idle_probe(&self, now: ProcessTick) -> bool {
+        let rest = self.idle_for(now);
+        rest >= PROBE_AFTER_IDLE && !self.address.safe_idle_time.lock().covers(rest, now)
+    }
+
+    /// Returns whether an account can be read without a login. `service_account` is `None` if accounts are read anonymously.
+    pub(crate) fn can_read(&self, service_account: Option<ServiceAccountId>) -> bool {
+        self.bound_as == service_account.map_or(BoundAs::Anonymous, BoundAs::ServiceAccount)
+    }
+
+    /// Returns whether another connection to the same address has broken since this one last answered.
+    pub(crate) fn has_break_since_last_answer(&self) -> bool {
+        self.address.has_break_since(self.last_answer)
+    }
+
+    /// Reads into `buffer`. `Ready(Ok(0))` is the end of the stream.
+    pub(crate) fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+        let received = self.transport.poll_receive(cx, buffer);
+        if matches!(received, Poll::Ready(Ok(1..))) {
+            self.note_answer();
+        }
+        received
+    }
+
+    /// Reads the rootDSE without any attribute, and returns the result code if it is readable.
+    pub(crate) async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
+        let code = self.search(&probe::root_search(OWN_MESSAGE_ID), limit, |_| {}).await?;
+        if code != Some(code::SUCCESS) {
+            self.check_after_refusal(limit).await;
+        }
+        Ok(code)
+    }
+
+    /// Returns whether the identity of the connection can find this entry. No attribute is read.
+    pub(crate) async fn shows_entry(&mut self, dn: &str, limit: Duration) -> Result<bool, ExchangeError> {
+        let (request, mut is_found) = (build::base_search(OWN_MESSAGE_ID, dn, &["1.1"], 0), false);
+        self.search(&request, limit, |_| is_found = true).await?;
+        Ok(is_found)
+    }
+
+    /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer
+    /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
+    ///
+    /// # Errors
+    /// The connection is never reused.
+    pub(crate) async fn search(
+        &mut self,
+        request: &[u8],
+        limit: Duration,
+        on_entry: impl FnMut(&[u8]),
+    ) -> Result<Option<u32>, ExchangeError> {
+        let (done, peek) = self.search_until_done(request, limit, on_entry).await?;
+        Ok(result::code_of(&done, &peek))
+    }
+
+    /// Like [`Self::search`], but returns the whole SearchResultDone.
+    pub(crate) async fn search_until_done(
+        &mut self,
+        request: &[u8],
+        limit: Duration,
+        mut on_entry: impl FnMut(&[u8]),
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        if let Some(probe_limit) = self.probe_with_next_search.take() {
+            // Boxed, because this rare step would enlarge the state of every search.
+            let answered = Box::pin(self.search_with_probe(request, probe_limit, limit, on_entry)).await;
+            return answered.inspect_err(|_| self.taint());
+        }
+        let answering = async {
+            let (mut message, mut peek) = self.exchange(request, limit).await?;
+            while op::is_intermediate(peek.op) {
+                if peek.op == op::SEARCH_RESULT_ENTRY {
+                    on_entry(&message);
+                }
+                (message, peek) = self.answer_to(Cow::Borrowed(&[]), peek.message_id, limit).await?;
+            }
+            let code = result::code_of(&message, &peek);
+            // This server closes a connection after it has rejected a search. A health check's connection (no permit)
+            // is exempt, so that it tests that behavior again: the close that we saw may only have been a restart.
+            if code != Some(code::SUCCESS) && self.permit.is_some() && self.address.after_refusal.closes() {
+                self.taint();
+            }
+            Ok((message, peek))
+        };
+        let answered = tokio::time::timeout(limit, answering).await.unwrap_or(Err(ExchangeError::Timeout(limit)));
+        answered.inspect_err(|_| self.taint())
+    }
+
+    /// Appends received bytes to `unread`. `Ready(Ok(0))` is the end of the stream.
+    pub(crate) fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
+        let start = self.unread.len();
+        self.unread.resize(start + start.clamp(MIN_READ_BYTES, MAX_READ_BYTES), 0);
+        let result = self.transport.poll_receive(cx, &mut self.unread[start..]);
+        let kept = match &result {
+            Poll::Ready(Ok(received)) => *received,
+            Poll::Ready(Err(_)) | Poll::Pending => 0,
+        };
+        self.unread.truncate(start + kept);
+        result
+    }
+
+    /// Returns the next complete message from the directory.
+    async fn next_message(&mut self) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        loop {
+            if let Some(peek) = frame::peek_tolerant(&self.unread, MAX_WHOLE_ANSWER_BYTES)?
+                && self.unread.len() >= peek.total
+            {
+                let rest = self.unread.split_off(peek.total);
+                return Ok((std::mem::replace(&mut self.unread, rest), peek));
+            }
+            if poll_fn(|cx| self.poll_fill(cx)).await? == 0 {
+                return Err(ExchangeError::Lost(io::ErrorKind::UnexpectedEof.into()));
+            }
+        }
+    }
+
+    /// Sends `request`, which must not be a bind, under a new message ID, and waits for its first answer.
+    ///
+    /// Messages with other IDs are late answers to abandoned operations and are dropped.
+    ///
+    /// # Errors
+    /// The directory may have carried out the request all the same.
+    pub async fn exchange(&mut self, request: &[u8], limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        let message_id = self.message_ids.next_own();
+        self.answer_to(renumbered(request, message_id), message_id, limit).await
+    }
+
+    async fn answer_to(
+        &mut self,
+        request: Cow<'_, [u8]>,
+        message_id: u32,
+        limit: Duration,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        let (answer, strays) = self.exchange_for(request, limit, |peek| peek.message_id == message_id).await?;
+        if strays {
+            self.taint();
+        }
+        Ok(answer)
+    }
+
+    /// Like [`Self::bind_with`], but the proxy adds no control.
+    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.bind_with(bind, PolicyControl::AsSent, limit).await
+    }
+
+    /// Sends a bind and returns its answer with the bind's original message ID, even if the directory saw another ID.
+    /// Only this method can make a connection anonymous.
+    ///
+    /// # Errors
+    /// The directory may have counted the bind. The connection is never reused.
+    pub async fn bind_with(
+        &mut self,
+        bind: &Bind,
+        policy: PolicyControl,
+        limit: Duration,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        self.has_carried_bind = true;
+        let before = std::mem::replace(&mut self.bound_as, BoundAs::Unknown);
+        let message_id = self.message_ids.for_bind(bind.message_id());
+        // A client may reuse the ID of an abandoned search, and late results of that search do not answer the bind.
+        // Samba answers a bind with an unknown critical control by an ExtendedResponse.
+        let answers = move |answer: &Peek| {
+            answer.message_id == message_id && matches!(answer.op, op::BIND_RESPONSE | op::EXTENDED_RESPONSE)
+        };
+        let request = octets_of(bind, message_id, policy);
+        let ((mut message, mut answer), strays) = self.exchange_for(request, limit, answers).await?;
+        if message_id != bind.message_id() {
+            message_ids::restore(&mut message, &mut answer, bind.message_id());
+        }
+        if !strays {
+            let code = (answer.op == op::BIND_RESPONSE).then(|| result::code_of(&message, &answer)).flatten();
+            self.bound_as = before.after(bind, code);
+        }
+        Ok((message, answer))
+    }
+
+    /// Makes the connection anonymous, and fit for any session. Returns `false` if the directory refuses anonymous binds.
+    pub async fn become_anonymous(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
+        Ok(self.bind_anonymously(limit).await? && self.is_anonymous())
+    }
+
+    /// Returns true if the directory accepts an anonymous bind, which ends any login.
+    async fn bind_anonymously(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
+        let (message, answer) = self.bind(&Bind::simple(OWN_MESSAGE_ID, "", b""), limit).await?;
+        Ok(answer.op == op::BIND_RESPONSE && result::code_of(&message, &answer) == Some(code::SUCCESS))
+    }
+
+    /// Logs in the proxy's service account, and returns the result code with the whole answer.
+    pub(crate) async fn log_in(
+        &mut self,
+        bind: &Bind,
+        service_account: ServiceAccountId,
+        limit: Duration,
+    ) -> Result<(u32, Option<Verdict>), ExchangeError> {
+        let (answer, peek) = self.bind(bind, limit).await?;
+        let result = result::code_of(&answer, &peek).unwrap_or(code::PROTOCOL_ERROR);
+        if result == code::SUCCESS && self.bound_as == BoundAs::Somebody {
+            self.bound_as = BoundAs::ServiceAccount(service_account);
+        }
+        Ok((result, Verdict::from_response(&answer, &peek).ok()))
+    }
+
+    /// Returns the answer, and whether unrelated messages came before it.
+    async fn exchange_for(
+        &mut self,
+        request: Cow<'_, [u8]>,
+        limit: Duration,
+        answers: impl Fn(&Peek) -> bool,
+    ) -> Result<((Vec<u8>, Peek), bool), ExchangeError> {
+        let mut strays = false;
+        let sent_at = (!request.is_empty() && !self.address.distance.is_near()).then(|| self.clock.now());
+        let exchange = async {
+            self.transport.write_all(&request).await?;
+            self.transport.flush().await?;
+            // This saves an allocation. The read zeroes the buffer first, and so overwrites a password.
+            if let Cow::Owned(mut buffer) = request
+                && buffer.capacity() == MIN_READ_BYTES
+                && self.unread.is_empty()
+            {
+                buffer.clear();
+                self.unread = buffer;
+            }
+            loop {
+                let (message, peek) = self.next_message().await?;
+                // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
+                if peek.message_id == 0
+                    && extended::response_name(&message, &peek) == Some(oid::NOTICE_OF_DISCONNECTION)
+                {
+                    return Err(ExchangeError::Disconnected);
+                }
+                if answers(&peek) {
+                    self.target.state.count_answer();
+                    self.note_answer();
+                    if let Some(sent_at) = sent_at {
+                        self.address.distance.note_answer(self.last_answer.since(sent_at));
+                    }
+                    return Ok(((message, peek), strays));
+                }
+                self.target.metrics.unexpected.inc();
+                strays = true;
+            }
+        };
+        let answered = tokio::time::timeout(limit, exchange).await;
+        answered.unwrap_or(Err(ExchangeError::Timeout(limit)))
+    }
+}
+
+/// Returns the bind as it is sent. It is copied at most once.
+fn octets_of(bind: &Bind, message_id: u32, policy: PolicyControl) -> Cow<'_, [u8]> {
+    let bytes = bind.octets();
+    if policy == PolicyControl::Added
+        && let Ok(Some(peek)) = frame::peek_tolerant(bytes, bytes.len())
+        && let Ok(extended) = edit::add_password_policy_request(bytes, &Peek { message_id, ..peek })
+    {
+        return Cow::Owned(extended);
+    }
+    if message_id == bind.message_id() { Cow::Borrowed(bytes) } else { renumbered(bytes, message_id) }
+}
+
+/// Returns the request in a buffer that can take the answer afterwards.
+fn renumbered(request: &[u8], message_id: u32) -> Cow<'static, [u8]> {
+    let mut buffer = Vec::with_capacity(MIN_READ_BYTES);
+    message_ids::put_renumbered(&mut buffer, request, message_id);
+    Cow::Owned(buffer)
+}
+
+impl Drop for UpstreamConnection {
+    fn drop(&mut self) {
+        if self.permit.is_some() {
+            self.target.metrics.connections(self.state).dec();
+            self.address.count_out();
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! One directory server as all workers see it: its address, its TLS settings and its state.
+
+pub(crate) mod addresses;
+pub(crate) mod after_refusal;
+pub(crate) mod answer_fault;
+pub(crate) mod answer_watch;
+pub(crate) mod candidates;
+mod capacity;
+pub(crate) mod distance;
+pub(crate) mod idle_limit;
+mod location;
+pub(crate) mod loop_guard;
+pub mod mark;
+pub(crate) mod own_identity;
+pub(crate) mod permits;
+mod probation;
+mod report;
+mod root_dse;
+pub(crate) mod route;
+pub(crate) mod session_slots;
+mod state;
+pub(crate) mod suffixes;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bindproxy_status::UpstreamReason;
+
+use self::answer_watch::AnswerWatch;
+pub use self::location::{TargetAddress, TargetTls};
+use self::own_identity::OwnIdentityProofs;
+use self::session_slots::HeldByClients;
+pub use self::state::TargetState;
+use super::affinity::UpstreamHash;
+use super::health::server::State;
+use crate::metrics::UpstreamMetrics;
+
+/// One server of an upstream, in one generation of the configuration.
+pub struct Target {
+    /// Unique among all servers: the upstream's name, or `upstream/host:port` for a server that DNS lists.
+    pub name: Arc<str>,
+    /// The configured name, which metrics use as a label.
+    pub upstream: Arc<str>,
+    /// The hash of `name`, for [`crate::config::Strategy::Affinity`].
+    pub hash: UpstreamHash,
+    pub endpoint: TargetAddress,
+    pub tls: Option<TargetTls>,
+    /// Set if connections carry the proxy's own identity (a client certificate, or the peer credentials of a unix
+    /// socket), which SASL EXTERNAL would lend to any client.
+    pub has_own_identity: bool,
+    pub own_identity: OwnIdentityProofs,
+    /// Set once the server has answered with these settings, so that they are not to blame for a later failure.
+    pub has_answered: AtomicBool,
+    /// What its answers to binds have shown with these settings.
+    pub answers: AnswerWatch,
+    pub metrics: UpstreamMetrics,
+    /// The part that survives a reload.
+    pub state: Arc<TargetState>,
+}
+
+impl Target {
+    /// Returns true if its connections begin with TLS.
+    pub fn is_ldaps(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| !tls.start_tls)
+    }
+
+    /// Returns true if its connections cross the network without TLS.
+    pub fn is_clear_text(&self) -> bool {
+        self.tls.is_none() && !matches!(self.endpoint, TargetAddress::Socket(_))
+    }
+
+    /// Returns the last error, for the status page.
+    pub fn last_error(&self) -> Option<String> {
+        let held = self.exhausted();
+        let health = self.state.health();
+        match (health.state(), held) {
+            (State::Degraded(diagnosis), _) => Some(diagnosis.to_string()),
+            (State::Healthy, Some(held)) => Some(held.to_string()),
+            (State::Healthy | State::Down(_), _) => health.last_fault().map(|fault| fault.detail.clone()),
+        }
+    }
+
+    /// Returns the state of the upstream and an explanation that API clients without a token may see.
+    pub fn verdict(&self) -> (UpstreamReason, Option<String>) {
+        let state = self.state.health().state();
+        match (state, self.exhausted()) {
+            (State::Down(fault), _) => (fault.reason, Some(fault.public_text)),
+            (State::Degraded(diagnosis), _) => (diagnosis.degradation.reason(), Some(diagnosis.to_string())),
+            (State::Healthy, Some(held)) => (UpstreamReason::HeldByClients, Some(held.to_string())),
+            (State::Healthy, None) => (UpstreamReason::Healthy, None),
+        }
+    }
+
+    fn exhausted(&self) -> Option<HeldByClients> {
+        self.state.capacity.slots.is_exhausted().then(|| HeldByClients { upstream: self.name.clone() })
+    }
+
+    pub fn has_answered(&self) -> bool {
+        self.has_answered.load(Ordering::Relaxed)
+    }
+
+    pub fn hides_login(&self) -> bool {
+        self.own_identity.hides_login()
+    }
+}

@@ -1,0 +1,399 @@
+//! Logs in the service account where [`Attempts`] allows it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use bindproxy_core::account::{Directory, Kind, TIMESTAMP_ROUNDING, policy_discovery};
+use bindproxy_core::store::Verdict;
+use bindproxy_core::time::ProcessTick;
+use parking_lot::Mutex;
+use tokio::sync::SemaphorePermit;
+use zeroize::Zeroizing;
+
+use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, LoginPermission, MAX_LEASE_WAIT};
+use super::coordinator::{Refused, Report};
+use super::local_lease::LocalLease;
+use super::refusal::Refusal;
+use super::server_set::ServerSet;
+use super::surveys::Survey;
+use super::{MESSAGE_ID, ReadError, ServiceAccount, is_patient};
+use crate::clock::Clock;
+use crate::codec::bind::Bind;
+use crate::codec::code;
+use crate::codec::search::Search;
+use crate::config::DirectoryLogin;
+use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::connection::bound_as::ServiceAccountId;
+use crate::directory_server::target::TargetAddress;
+
+const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
+/// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed
+/// after the read.
+const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The service account with one password. It survives a reload that changes neither the name nor the password.
+pub(super) struct ServiceAccountLogin {
+    id: ServiceAccountId,
+    pub(super) account: DirectoryLogin,
+    pub(super) attempts: Mutex<Attempts>,
+    /// The account has its own clock, because it outlives the reader that created it.
+    clock: Clock,
+    /// The part of the lease that is local to this process, one for each [`Group`].
+    leases: [LocalLease; 2],
+}
+
+impl ServiceAccountLogin {
+    pub(super) fn new(account: DirectoryLogin, moved_to: Option<ServerSet>) -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Self {
+            id: ServiceAccountId(NEXT.fetch_add(1, Ordering::Relaxed)),
+            account,
+            attempts: Mutex::new(Attempts::new(moved_to)),
+            clock: Clock::start(),
+            leases: [LocalLease::new(), LocalLease::new()],
+        }
+    }
+
+    /// Notes what a survey has shown about the time for which a failure counts.
+    pub(super) fn note_policy(&self, directory: &Directory) {
+        let time = directory.policy().and_then(|policy| Some(policy.lockout?.max(policy.window?) + TIMESTAMP_ROUNDING));
+        self.attempts.lock().set_forgotten_after(time);
+    }
+
+    /// Returns true if the login may be sent without the lease.
+    fn may_bypass_lease(&self, server: &str, group: Group) -> Result<bool, ReadError> {
+        match self.attempts.lock().permission(server, group, self.clock.now()) {
+            LoginPermission::WithoutLease => Ok(true),
+            LoginPermission::WithLease => Ok(false),
+            LoginPermission::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
+        }
+    }
+}
+
+/// What the login of the service account shows about a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckLogin {
+    Accepted,
+    /// This server has rejected the service account, and may not have its entry.
+    NoAccount,
+    /// The login failed with a result code that says nothing about the password.
+    Failed(u32),
+    Unknown,
+}
+
+/// Returns the name under which the answers of a server are kept. It includes the address, because a host name may
+/// stand for several servers, and a reload may give an upstream's name to another server.
+fn server_key(connection: &UpstreamConnection) -> Arc<str> {
+    let name = &connection.target.name;
+    match (&connection.target.endpoint, connection.address.socket) {
+        (_, Some(socket)) => format!("{name}{ADDRESS_SEPARATOR}{socket}").into(),
+        (TargetAddress::Socket(path), None) => format!("{name}{ADDRESS_SEPARATOR}{}", path.display()).into(),
+        (_, None) => name.clone(),
+    }
+}
+
+impl ServiceAccount {
+    /// Returns `None` if accounts are read anonymously.
+    pub(crate) fn id(&self) -> Option<ServiceAccountId> {
+        self.login.as_ref().map(|login| login.id)
+    }
+
+    /// Returns true if the last survey of this server has found accounts.
+    pub(crate) fn can_read_at(&self, server: &str) -> bool {
+        self.directory(server).is_some_and(|directory| directory.readable.is_ok())
+    }
+
+    /// Returns true if this server has accepted the password of the service account.
+    pub fn is_accepted_at(&self, server: &str) -> bool {
+        self.login.as_ref().is_some_and(|login| login.attempts.lock().is_accepted_at(server))
+    }
+
+    /// Prepares a connection for a read. If that fails, the read tries again, and reports the error.
+    pub(crate) async fn log_in_ahead(&self, connection: &mut UpstreamConnection, limit: Duration) {
+        let _ = self.begin_read(connection, self.budget(limit)).await;
+    }
+
+    pub async fn log_in_for_check(&self, connection: &mut UpstreamConnection, limit: Duration) -> CheckLogin {
+        let Some(login) = &self.login else { return CheckLogin::Unknown };
+        if !self.may_log_in_for_check(login) && !self.may_log_in_without_survey(connection, limit).await {
+            return CheckLogin::Unknown;
+        }
+        let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
+        let logged_in = self.log_in(connection, self.deadline(limit)).await;
+        let has_missed_lease = matches!(logged_in, Err(ReadError::Busy));
+        // Only this login can show that a server which hides its entries has lost them, or has them again.
+        if (has_missed_lease || connection.address.lacks_entries()) && !connection.address.health().reads_time_out() {
+            let lease = &login.leases[self.group_of(&connection.target.name) as usize];
+            lease.note_check(has_missed_lease, login.clock.now());
+        }
+        match logged_in {
+            Ok(()) => CheckLogin::Accepted,
+            Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => CheckLogin::NoAccount,
+            Err(ReadError::CredentialsRefused(_))
+                if hides_missing && login.attempts.lock().may_lack_account(&server_key(connection)) =>
+            {
+                CheckLogin::NoAccount
+            }
+            Err(ReadError::CredentialsRefused(Refusal { code, .. }) | ReadError::Failed(code)) => {
+                CheckLogin::Failed(code)
+            }
+            Err(_) => CheckLogin::Unknown,
+        }
+    }
+
+    /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
+    /// need not wait, or a silent server would delay the checks of the others after each reload.
+    fn may_log_in_for_check(&self, login: &ServiceAccountLogin) -> bool {
+        let has_surveyed = !self.surveys.lock().is_empty();
+        self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
+    }
+
+    /// After a first survey that could not connect, the kind of directory must be identified first. Otherwise, the
+    /// rejection by an empty server would look like an incorrect password, and would end the service account's logins.
+    async fn may_log_in_without_survey(&self, connection: &mut UpstreamConnection, limit: Duration) -> bool {
+        if !self.has_tried_survey.load(Ordering::Relaxed) {
+            return false;
+        }
+        let root = self.search(connection, Search::of_entry("", policy_discovery::ROOT), self.deadline(limit)).await;
+        root.is_ok_and(|root| root.entries.first().and_then(policy_discovery::kind).is_some())
+    }
+
+    pub(super) async fn log_in(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: ProcessTick,
+    ) -> Result<(), ReadError> {
+        let Some(login) = &self.login else {
+            let anonymous = connection.is_anonymous() || connection.become_anonymous(self.left(deadline)).await?;
+            return if anonymous { Ok(()) } else { Err(ReadError::AnonymousRefused) };
+        };
+        if connection.is_service_account(login.id) {
+            return Ok(());
+        }
+        let (server, group) = (server_key(connection), self.group_of(&connection.target.name));
+        if let Some(age) = self.coordinator.get().and_then(|it| it.time_since_flush(&login.account.name)) {
+            login.attempts.lock().note_flush(age, login.clock.now());
+        }
+        let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
+        let queue = &login.leases[group as usize];
+        // If the server pauses now, the logins that need the lease again must wait for this one, or both could fail.
+        let _free_lease = lease.is_none().then(|| queue.acquire_if_free());
+        let sent_at = login.clock.now();
+        if queue.is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
+            return Err(ReadError::Busy);
+        }
+        self.send_login(connection, login, group, report.flatten(), deadline).await?;
+        let now = login.clock.now();
+        let taken = now.since(sent_at);
+        if !is_patient() {
+            connection.address.distance.note_login(taken);
+        }
+        if lease.is_some() {
+            login.attempts.lock().note_queue(&server, group, taken, queue.waiting(), now);
+            queue.announce_success();
+        } else {
+            login.attempts.lock().note_bypass(group, taken, now);
+        }
+        Ok(())
+    }
+
+    /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None`
+    /// if the login goes without the lease.
+    async fn acquire_lease<'l>(
+        &self,
+        login: &'l ServiceAccountLogin,
+        server: &Arc<str>,
+        group: Group,
+        deadline: ProcessTick,
+    ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
+        let queue = &login.leases[group as usize];
+        // The holder of the lease may still find that its rejection only means that one server is empty. Giving up
+        // meanwhile would fail the health checks and account reads at the other servers of the group.
+        let may_bypass = || {
+            let is_held = queue.is_held();
+            login.may_bypass_lease(server, group).or_else(|error| if is_held { Ok(false) } else { Err(error) })
+        };
+        if may_bypass()? {
+            return Ok(None);
+        }
+        let mut lease = Box::pin(async {
+            let lease = tokio::time::timeout(self.left(deadline), queue.acquire()).await;
+            let lease = lease.ok().flatten().ok_or(ReadError::Busy)?;
+            if login.may_bypass_lease(server, group)? {
+                return Ok(None);
+            }
+            let _asking = queue.ask_members();
+            Ok(Some((lease, self.ask_members(login, server, group, deadline).await?)))
+        });
+        let may_bypass_after_success =
+            || queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true)));
+        tokio::select! {
+            biased;
+            taken = &mut lease => return taken,
+            () = may_bypass_after_success() => return Ok(None),
+            () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
+        }
+        if queue.waits_for_members() {
+            login.attempts.lock().note_long_wait(group, login.clock.now());
+        } else {
+            login.attempts.lock().note_slow_lease(group, login.clock.now());
+            if may_bypass()? {
+                return Ok(None);
+            }
+        }
+        tokio::select! {
+            biased;
+            taken = lease => taken,
+            () = may_bypass_after_success() => Ok(None),
+        }
+    }
+
+    fn refused(
+        &self,
+        login: &ServiceAccountLogin,
+        server: &Arc<str>,
+        refusal: Refusal,
+        counted_in: Option<Group>,
+    ) -> Option<Refusal> {
+        let location = server.split(['/', ADDRESS_SEPARATOR]).next().and_then(|upstream| self.locations.get(upstream));
+        let mut attempts = login.attempts.lock();
+        if let Some(location) = location {
+            attempts.locate(server, location);
+        }
+        attempts.refused(server, refusal, counted_in, login.clock.now())
+    }
+
+    /// Records a rejection of the same password that another reader instance has received.
+    pub(super) fn note_rejection(&self, login: &ServiceAccountLogin, server: &Arc<str>, refusal: Refusal) {
+        let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
+        self.refused(login, server, refusal, Some(group));
+    }
+
+    /// Returns the server's group. In a trial of a new configuration, all servers share one attempt.
+    fn group_of(&self, server: &str) -> Group {
+        if self.is_trial || self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
+    }
+
+    /// Waits until this member of the cluster may try the password.
+    async fn ask_members(
+        &self,
+        login: &ServiceAccountLogin,
+        server: &Arc<str>,
+        group: Group,
+        deadline: ProcessTick,
+    ) -> Result<Option<Report>, ReadError> {
+        let Some(coordinator) = self.coordinator.get() else { return Ok(None) };
+        let DirectoryLogin { name, password } = &login.account;
+        let attempt = Zeroizing::new([password.expose(), &login.attempts.lock().suffix(server, group)].concat());
+        let limit = self.left(deadline);
+        match tokio::time::timeout(limit, coordinator.ask(name, &attempt, limit)).await {
+            Ok(Ok(report)) => Ok(Some(report)),
+            Ok(Err(Refused::Before(code))) => {
+                let refusal = Refusal::of(code, None);
+                self.refused(login, server, refusal, Some(group));
+                Err(ReadError::CredentialsRefused(refusal))
+            }
+            Ok(Err(Refused::Busy)) | Err(_) => Err(ReadError::Busy),
+        }
+    }
+
+    async fn send_login(
+        &self,
+        connection: &mut UpstreamConnection,
+        login: &ServiceAccountLogin,
+        group: Group,
+        report: Option<Report>,
+        deadline: ProcessTick,
+    ) -> Result<(), ReadError> {
+        let DirectoryLogin { name, password } = &login.account;
+        let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
+        // OpenLDAP reports a lockout or an expiry only in this control.
+        let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
+        let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
+        let (server, refusal) = (server_key(connection), Refusal::of(result, verdict.as_ref()));
+        if verdict.as_ref().is_some_and(Verdict::has_password_policy_control) {
+            login.attempts.lock().note_policy_control();
+        }
+        match result {
+            code::SUCCESS => {
+                self.is_move_open.store(false, Ordering::Relaxed);
+                if login.attempts.lock().accepted(&server, login.clock.now()).is_some() {
+                    self.surveys.lock().retain(|_, survey| matches!(survey, Survey::Known(_)));
+                    self.to_recheck.survey_request.notify_one();
+                }
+                return if refusal.must_change_password() { Err(ReadError::MustChange) } else { Ok(()) };
+            }
+            // These say nothing about the password.
+            code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | code::OTHER => {
+                return Err(ReadError::Failed(result));
+            }
+            _ => {}
+        }
+        // Record the rejection before anything is awaited, so that no other session tries the password meanwhile.
+        let earlier = self.refused(login, &server, refusal, refusal.may_count().then_some(group));
+        if earlier.is_none() {
+            tracing::warn!(
+                upstream = %connection.target.name,
+                code = result,
+                "the directory rejected the proxy's service account"
+            );
+        }
+        if !refusal.may_count() {
+            return Err(ReadError::CredentialsRefused(refusal));
+        }
+        let deadline = self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT);
+        let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
+        // If an empty slapd stalls or restarts just now, its rejection must not end the logins in its group for good.
+        let kind = self.kind_of_any_server();
+        let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control();
+        let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))
+            && self.lacks_policy_control(verdict.as_ref())
+            && !kind.is_some_and(Kind::hides_missing_accounts);
+        if *lacks_account.as_ref().unwrap_or(&seems_missing) {
+            let refusal = refusal.of_missing_account();
+            self.refused(login, &server, refusal, None);
+            return Err(ReadError::CredentialsRefused(refusal));
+        }
+        let report = match report {
+            Some(report) => Some(report),
+            None => self.ask_members(login, &server, group, deadline).await.ok().flatten(),
+        };
+        if let Some(report) = report {
+            report(connection.target.name.clone(), result);
+        }
+        lacks_account?;
+        Err(ReadError::CredentialsRefused(refusal))
+    }
+
+    fn lacks_policy_control(&self, verdict: Option<&Verdict>) -> bool {
+        self.asks_for_policy && verdict.is_some_and(|it| !it.has_password_policy_control())
+    }
+
+    /// Returns true if a server that has refused `name` shows that it has no such entry, as an empty replica does.
+    async fn lacks_account(
+        &self,
+        connection: &mut UpstreamConnection,
+        name: &str,
+        verdict: Option<&Verdict>,
+        deadline: ProcessTick,
+    ) -> Result<bool, ReadError> {
+        let root = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
+        let kind = root.entries.first().map_or_else(|| self.kind_of_any_server(), policy_discovery::kind);
+        let search = Search::of_entry(name, &["1.1"]);
+        match kind {
+            Some(Kind::ActiveDirectory) | None => Ok(false),
+            Some(Kind::DirectoryServer389 | Kind::FreeIpa) => {
+                Ok(self.search(connection, search, deadline).await?.code == code::NO_SUCH_OBJECT)
+            }
+            // These directories also report a hidden entry as missing, but they send the policy control for every entry
+            // that they have. While OpenDJ rebuilds its indexes, it has no entries, and answers every bind with a
+            // bare 49.
+            Some(Kind::OpenLdap | Kind::OpenDj) => match self.search(connection, search, deadline).await?.code {
+                code::NO_SUCH_OBJECT | code::UNWILLING_TO_PERFORM => Ok(self.lacks_policy_control(verdict)),
+                fault @ (code::BUSY | code::UNAVAILABLE) => Err(ReadError::Failed(fault)),
+                _ => Ok(false),
+            },
+        }
+    }
+}
