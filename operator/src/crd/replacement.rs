@@ -22,11 +22,15 @@ const IN_MEMORY_LIMIT: [&str; 4] = [
     "spec.searchCache.maxBytes",
 ];
 
+/// Returns true if the field is, or is part of, a reference to a Secret or ConfigMap that the pods mount.
+pub fn is_mounted(path: &str) -> bool {
+    path.split('.').any(|name| MOUNTED.contains(&name) || name.ends_with("SecretRef"))
+}
+
 /// Returns the mark in the reference for a field such as `spec.listeners[].cacheMode`, or `None` if the pods keep running.
 pub fn replacement_mark(path: &str) -> Option<&'static str> {
     let is_within = |field: &&str| path.strip_prefix(field).is_some_and(|rest| rest.starts_with(['.', '[']));
-    let is_mounted = path.split('.').any(|name| MOUNTED.contains(&name) || name.ends_with("SecretRef"));
-    if IN_TEMPLATE.contains(&path) || IN_TEMPLATE.iter().any(is_within) || is_mounted {
+    if IN_TEMPLATE.contains(&path) || IN_TEMPLATE.iter().any(is_within) || is_mounted(path) {
         Some("Replaces the pods.")
     } else if IN_MEMORY_LIMIT.contains(&path) {
         Some("Replaces the pods if their default memory limit changes.")
