@@ -20,7 +20,8 @@ fn main() {
         }
     }
 
-    // The other suites are not built again for these variables.
+    // Read these environment variables only for the Kubernetes tests, so that changing them does not rebuild the other
+    // test suites.
     if env::var_os("CARGO_FEATURE_KUBERNETES").is_some() {
         for lacking in variable("BINDPROXY_E2E_LACKS").split_whitespace() {
             println!(r#"cargo::rustc-cfg=lacks="{lacking}""#);

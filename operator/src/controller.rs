@@ -338,7 +338,7 @@ mod tests {
         for event in [watcher::Event::Init, watcher::Event::InitApply(pod.clone()), watcher::Event::InitDone] {
             writer.apply_watcher_event(&event);
         }
-        // Arrives after the failures.
+        // The new pod arrives after the watch errors.
         let new_pod = stream::once(async move { Ok(pod) });
         let mut reconciles =
             Controller::for_stream(without_errors(failing().chain(new_pod).chain(stream::pending())), reader)
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn the_backoff_doubles_up_to_eight_seconds_and_can_be_reset() {
+    fn the_watch_retry_delay_doubles_up_to_eight_seconds_and_can_be_reset() {
         let mut pauses = backoff();
         let seconds: Vec<f64> = pauses.by_ref().take(7).map(|pause| pause.as_secs_f64()).collect();
         assert_eq!(seconds, [0.5, 1.0, 2.0, 4.0, 8.0, 8.0, 8.0]);

@@ -9,8 +9,8 @@ use crate::crd::{BindProxy, Mode};
 
 /// The field manager of all objects that the operator applies.
 pub const FIELD_MANAGER: &str = "bindproxy-operator";
-/// The field manager of the status. With a shared one, an apply of the status would remove the fields of the other
-/// apply.
+/// The field manager of the status. If two server-side applies shared a field manager, each would remove the fields
+/// that the other has set.
 pub const STATUS_FIELD_MANAGER: &str = "bindproxy-operator-status";
 /// The field manager of `status.serverTLS`, which is written before the objects that depend on it.
 pub const CERTIFICATE_FIELD_MANAGER: &str = "bindproxy-operator-certificates";
@@ -62,7 +62,8 @@ impl Identity {
         format!("{}-any-peer", self.prefix())
     }
 
-    /// Running pods and saved patches refer to these names.
+    /// The prefix of the objects' names. It must not change, because running pods and saved `kubectl bindproxy inject`
+    /// patches refer to these names.
     fn prefix(&self) -> String {
         match self.mode {
             Mode::StatefulSet => self.name.clone(),
@@ -75,12 +76,12 @@ impl Identity {
         format!("{}-status", self.name)
     }
 
-    /// Returns the name of the first ConfigMap.
+    /// Returns the name of the configuration's ConfigMap for the first revision of the pods.
     pub fn config_map(&self) -> String {
         format!("{}-config", self.prefix())
     }
 
-    /// Returns the name of the ConfigMap of a later revision.
+    /// Returns the name of the configuration's ConfigMap for a later revision of the pods.
     pub fn later_config_map(&self, hash: &blake3::Hash) -> String {
         format!("{}-{:.HASH_SUFFIX_DIGITS$}", self.config_map(), hash.to_hex().as_str())
     }
@@ -112,7 +113,7 @@ impl Identity {
         format!("{}-server-{id}", self.name)
     }
 
-    /// Returns the name of the ConfigMap with the CAs of those certificates.
+    /// Returns the name of the ConfigMap with the CAs of the server certificates that the operator has issued.
     pub fn server_ca(&self) -> String {
         format!("{}-server-ca", self.name)
     }

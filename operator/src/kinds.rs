@@ -10,10 +10,12 @@ use tokio::time::Instant;
 
 use crate::rights::Right;
 
-/// A kind that is installed later is found after this time, without a restart.
+/// An optional resource kind, such as ServiceMonitor, that is installed later is found after this time, without a
+/// restart.
 const CACHE_TTL: Duration = Duration::from_secs(60);
 
-/// The optional kinds that the API server has and the operator may use.
+/// The optional resource kinds (of cert-manager and the Prometheus operator) that the API server has and the operator
+/// may use.
 #[derive(Clone, Debug, Default)]
 pub struct Kinds {
     pub pod_monitor: Option<ApiResource>,
@@ -34,7 +36,7 @@ impl KindsCache {
         Self { withheld: withheld.to_vec(), cached: Mutex::default() }
     }
 
-    /// Returns the optional kinds, at most a minute old.
+    /// Returns the installed optional resource kinds, from a cache that is at most a minute old.
     pub async fn get(&self, client: &Client) -> Result<Kinds, kube::Error> {
         let now = Instant::now();
         if let Some((at, kinds)) = self.cached.lock().as_ref()

@@ -40,7 +40,7 @@ const DURATION_BUCKETS: [f64; 9] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 2.
 pub struct ResourceCounts {
     pub ready: i64,
     pub not_ready: i64,
-    /// Paused or scaled to 0.
+    /// The number of BindProxies that are paused or scaled to 0.
     pub stopped: i64,
     pub unreadable: i64,
 }

@@ -1,7 +1,7 @@
 //! Reduces an application's pod to its sidecar.
 //!
-//! The result looks like a pod of the StatefulSet, so that both are observed by the same code. It also keeps the
-//! application's settings, which may contain passwords, out of the operator's memory.
+//! A pod that is reduced to its sidecar looks like a pod of the StatefulSet, so that both are observed by the same
+//! code. It also keeps the application's settings, which may contain passwords, out of the operator's memory.
 
 pub mod files;
 pub mod remedy;
@@ -29,11 +29,12 @@ pub const REVISION_LABEL: &str = "controller-revision-hash";
 /// The annotation that `kubectl bindproxy inject` adds, with the options that it was given.
 const INJECT_ANNOTATION: &str = "bindproxy.io/inject-options";
 const TEMPLATE_HASH_LABEL: &str = "pod-template-hash";
-/// The condition of a reduced pod that still includes the application's containers.
+/// The name of the condition that, after a pod is reduced to its sidecar, still tells whether the application's
+/// containers are ready.
 const ALL_READY: &str = "ContainersReady";
 
-/// Afterward, a pod without the operator's sidecar has no container. The init containers are those that the pod's
-/// author has put before the sidecar.
+/// Removes everything but the operator's sidecar from a pod. A pod without that sidecar is left with no container. The
+/// remaining init containers are those that the pod's author has put before the sidecar.
 pub fn reduce(pod: &mut Pod) {
     let Pod { metadata, spec, status } = std::mem::take(pod);
     let spec = spec.unwrap_or_default();

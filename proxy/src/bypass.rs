@@ -8,12 +8,13 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-/// The latest `bindproxy bypass` that a member knows. It has no time of day, because the members' clocks may differ.
+/// The latest `bindproxy bypass` command that a member knows. It has no time of day, because the members' clocks may
+/// differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BypassOrder {
-    /// The order with the higher number wins. Without it, a member that has missed `--end` would start the bypass
-    /// again.
+    /// Of two bypass commands, the one with the higher number wins. Without this number, a member that has missed
+    /// `--end` would start the bypass again.
     pub number: u64,
     pub remaining_milliseconds: u64,
 }
@@ -21,7 +22,7 @@ pub struct BypassOrder {
 #[derive(Debug, Default)]
 pub struct Bypass {
     number: Mutex<u64>,
-    /// A [`ProcessTick`]. Every bind reads it.
+    /// The end of the bypass, as a [`ProcessTick`]. Every bind reads it.
     until: AtomicU64,
 }
 
@@ -39,8 +40,8 @@ impl Bypass {
         BypassOrder { number: *number, remaining_milliseconds: self.remaining(now).as_millis() as u64 }
     }
 
-    /// Starts a bypass, or ends it if `length` is zero. The time of day lets the order outrank those that this member
-    /// has missed.
+    /// Starts a bypass, or ends it if `length` is zero. The command's number is based on the wall-clock time, so that
+    /// it outranks earlier commands that this member has missed.
     pub fn issue(&self, length: Duration, since_1970: Duration, now: ProcessTick) -> BypassOrder {
         let number = self.number.lock().saturating_add(1).max(since_1970.as_micros() as u64);
         let order = BypassOrder { number, remaining_milliseconds: length.as_millis() as u64 };
@@ -48,7 +49,7 @@ impl Bypass {
         order
     }
 
-    /// Follows `order`, unless a later one is known.
+    /// Applies the bypass command `order`, unless a later one is known.
     pub fn adopt(&self, order: BypassOrder, now: ProcessTick) {
         let mut number = self.number.lock();
         if order.number > *number {

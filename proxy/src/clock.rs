@@ -1,4 +1,5 @@
-//! The process's clock. The core receives ticks, and only the code around it reads a [`Clock`].
+//! The process's clock. The core crate receives times as ticks (milliseconds), and only the code around it reads a
+//! [`Clock`].
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +22,7 @@ impl Clock {
         Precise(monotonic())
     }
 
-    /// Returns the wall-clock time since 1970. Directories stamp failed binds and password changes with it.
+    /// Returns the wall-clock time since 1970. Directories timestamp failed binds and password changes with it.
     #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn since_1970(&self) -> Duration {
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()

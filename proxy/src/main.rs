@@ -32,7 +32,7 @@ fn main() -> ExitCode {
     };
     match dispatch(&cli) {
         Ok(outcome) => outcome.into(),
-        // The reader closed the pipe, as in `bindproxy man | head`. This is not an error.
+        // The next program closed the pipe, as in `bindproxy man | head`. This is not an error.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
             // If stderr is closed, the exit status still shows the failure.

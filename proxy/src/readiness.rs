@@ -2,8 +2,8 @@
 //! other members can. Pure.
 //!
 //! Suppose that a change names the wrong CA, or a pod lands on a node that the directory's firewall does not admit.
-//! That pod is not ready while the others serve, so a rollout stops at it. In an outage no member reaches a server, and
-//! all stay ready: they still reject known-bad passwords, and tell other clients that the directory is down.
+//! That pod stays unready while the others serve, so the rollout stops there. In an outage no member reaches a server,
+//! and all stay ready: they still reject known-bad passwords, and tell other clients that the directory is down.
 
 use serde::{Deserialize, Serialize};
 
@@ -57,13 +57,15 @@ impl Readiness {
         self.is_worse_than_others = true;
     }
 
-    /// Takes the answer of each other member: `None` if it is silent, or if its reply cannot be read.
+    /// Takes each other member's report of whether it reaches the directory: `None` if the member is silent, or if its
+    /// reply cannot be read.
     pub fn note_members(&mut self, others: &[Option<Reach>]) {
         if self.reach != Reach::Never {
             return;
         }
-        // A short outage must not admit the pod with the wrong CA, or the rollout would go on. But the others take some
-        // seconds to notice an outage, so their first `Now` alone does not show that this member is to blame.
+        // A short directory outage must not make a pod with the wrong CA ready, or the rollout would go on. But the
+        // other members take some seconds to notice an outage, so their first report that they reach a server (`Now`)
+        // does not show that this member is to blame.
         let may_serve_again = others.iter().any(|other| match other {
             Some(Reach::Never) => false,
             Some(Reach::Earlier) => self.is_worse_than_others,
@@ -104,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_stays_unready_while_a_member_that_can_reach_a_server_may_remain() {
+    fn a_member_stays_unready_while_another_member_that_reached_the_directory_may_still_serve() {
         for (others, expected) in
             [(&[Some(Earlier)][..], KeptUnready), (&[None], KeptUnready), (&[Some(Never)], Admitted), (&[], Admitted)]
         {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-/// The number of tokens that fit into one reply to another member.
+/// The number of tokens that fit into one reply to another cluster member.
 const MAX_TOKENS: usize = 2_048;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,8 @@ pub struct TokenList {
     /// The expiry time of each token, by ID.
     ends: BTreeMap<u64, u64>,
     /// The latest expiry time of any token that was dropped from a full list. Every token that expires by then counts
-    /// as spent. Otherwise, a user could revive another user's session by signing in and out often enough.
+    /// as spent. Otherwise, a user could make another user's signed-out session valid again by signing in and out often
+    /// enough.
     dropped_until: u64,
 }
 

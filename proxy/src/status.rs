@@ -1,7 +1,7 @@
 //! The state of the process: alive, started, ready, draining, and the active configuration.
 //!
-//! Only its [`Readiness`] depends on the upstreams. If all directories are down, the proxy still answers from its cache,
-//! so it must stay in its Service.
+//! Only the process's [`Readiness`] depends on the upstreams. If all directories are down, the proxy still answers from
+//! its cache, so it must stay in its Service.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -40,7 +40,7 @@ impl Heartbeat {
 pub struct ConfigState {
     /// The hash of the active configuration.
     pub hash: String,
-    /// The time at which it was loaded (RFC 3339, UTC).
+    /// The time at which the active configuration was loaded (RFC 3339, UTC).
     pub loaded_at: String,
     /// The reason why the latest configuration was rejected, if it was.
     pub error: Option<String>,

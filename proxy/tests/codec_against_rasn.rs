@@ -122,7 +122,7 @@ proptest! {
     }
 
     #[test]
-    fn results_are_read_as_rasn_wrote_them_and_replayed_with_another_id(
+    fn results_are_read_as_rasn_wrote_them_and_replayed_with_another_message_id(
         id in message_id(), new_id in message_id(), code in code(), matched in text(), diagnostic in text(),
         credentials in proptest::option::of(octets()), controls in controls(),
     ) {

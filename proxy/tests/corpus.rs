@@ -62,7 +62,7 @@ fn seeded_mutations_of_the_corpus_pass_their_checks() {
 }
 
 #[test]
-fn every_target_has_a_corpus_and_every_corpus_a_target() {
+fn every_fuzz_target_has_a_corpus_and_every_corpus_a_target() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
     let names = |folder: &str| {
         let mut names: Vec<String> = std::fs::read_dir(root.join(folder))

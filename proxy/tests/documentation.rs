@@ -68,7 +68,7 @@ fn the_reference_of_the_configuration_is_current() {
 }
 
 #[test]
-fn an_option_links_to_the_reference_only_if_the_description_matches() {
+fn an_option_links_to_the_configuration_reference_only_if_the_descriptions_match() {
     let description = "The port of the syslog server.";
     let link = config::reference_link("audit.output.syslog.port", description);
     assert_eq!(link.as_deref(), Some("configuration.md#auditoutputsyslogport"));
@@ -94,7 +94,7 @@ fn the_configuration_of_the_getting_started_tutorial_is_valid() {
 }
 
 #[test]
-fn the_example_sources_of_every_application_are_valid() {
+fn the_example_sources_section_in_every_applications_guide_is_valid() {
     let pages: Vec<PathBuf> = fs::read_dir(root().join("docs/applications"))
         .expect("the pages")
         .map(|page| page.expect("a page").path())
@@ -152,7 +152,8 @@ fn leads_somewhere(document: &Path, link: &str) -> bool {
 }
 
 /// The messages, charts, examples and forms of a release name these pages and sections, and cannot be changed any more.
-/// Each released alert also names its page in `runbooks`, which the tests of the alerts and of the releases keep.
+/// Each released alert also names its page in `runbooks`, and the tests of the alerts and of the releases check that
+/// those pages remain.
 #[test]
 fn old_links_to_sections_that_have_moved_still_work() {
     for link in [

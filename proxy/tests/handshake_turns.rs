@@ -20,10 +20,10 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::JoinHandle;
 
 const CROWD: usize = 200;
-/// The least time that the server takes for one client.
+/// The least time that the server takes for one client's TLS handshake.
 const SIGNING: Duration = Duration::from_millis(1);
 
-/// Counts the clients for which the server signs.
+/// Counts the clients for which the server computes a handshake signature.
 #[derive(Debug)]
 struct Signatures {
     certificate: Arc<dyn ResolvesServerCert>,
@@ -117,7 +117,7 @@ fn a_connected_client_is_served_between_the_handshakes() {
             let (mut client, mut session) = tokio::net::UnixStream::pair().unwrap();
             while crowd.signed() < CROWD {
                 client.write_all(b"request").await.unwrap();
-                // A short read makes the next one wait for the event loop.
+                // The buffer is larger than the data. After such a short read, the next read waits for the event loop.
                 assert_eq!(session.read(&mut [0; 64]).await.unwrap(), 7);
                 seen.borrow_mut().push(crowd.signed());
             }

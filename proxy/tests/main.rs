@@ -1,6 +1,7 @@
 //! The library and the command line, from the user's point of view.
 //!
-//! All tests share one process. A test that needs a limit, a signal, a variable or a log of its own starts the program.
+//! All tests share one process. A test that needs its own resource limit, signal, environment variable or log starts
+//! the program as a separate process.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 

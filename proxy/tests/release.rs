@@ -70,7 +70,7 @@ fn moving_the_repository_and_registry_updates_every_file() {
 }
 
 #[test]
-fn release_notes_belong_to_the_tag_of_the_version() {
+fn release_notes_are_produced_only_for_the_tag_of_the_current_version() {
     let project = Project::new();
     project.run("deploy/project.sh", &["--release", "98.7.6"]);
     let refusal = |tag: &str| {

@@ -57,7 +57,7 @@ fn type_names_are_unique_within_the_core() {
     assert!(types.len() > 100, "{types:?}");
 }
 
-/// `refusal/` logs whatever it builds or counts.
+/// Every rejection must go through `refusal/`, because that module logs each rejection that it builds or counts.
 #[test]
 fn only_the_refusal_module_can_reject_a_request() {
     let mut files = BTreeMap::new();

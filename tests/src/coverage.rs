@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 
-/// How many cases an oracle has judged, and how many it has let pass under each excuse.
+/// How many cases a test oracle has checked, and how many it has let pass unchecked, by reason.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
     judged: usize,
@@ -14,11 +14,11 @@ pub struct Coverage {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Run {
-    /// The seeds of CI, whose machine may be very busy.
+    /// A run with the fixed random seeds of CI, whose machine may be very busy.
     Fixed,
-    /// New seeds for some minutes.
+    /// A run that tries new random seeds for some minutes.
     Timed,
-    /// One seed, which may consist of excused cases alone.
+    /// A replay of one random seed, all of whose cases may pass unchecked.
     Replay,
 }
 
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timed_run_must_judge_more_cases_than_a_ci_run_and_a_replay_needs_none() {
+    fn a_timed_run_must_check_more_cases_than_a_ci_run_and_a_replay_of_one_seed_needs_none() {
         let is_enough = |judged, excused| {
             let mut coverage = Coverage::default();
             coverage.add_judged(judged);

@@ -18,7 +18,7 @@ pub fn log_in(endpoint: &Endpoint, dn: &str, password: &str) -> Connection {
     client
 }
 
-/// Logs in `count` clients, and waits until all of them share.
+/// Logs in `count` clients, and waits until all of them use shared upstream connections.
 pub fn sharing(proxy: &Proxy, dn: &str, password: &str, count: usize) -> Vec<Connection> {
     let before = proxy.metric("bindproxy_shared_sessions", &[]);
     let clients = (0..count).map(|_| log_in(&proxy.endpoint(), dn, password)).collect();

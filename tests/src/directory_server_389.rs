@@ -1,4 +1,4 @@
-//! 389 Directory Server, without systemd and in a directory of its own.
+//! Runs 389 Directory Server, without systemd and in its own temporary folder.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
@@ -22,12 +22,12 @@ pub const MANAGER_PASSWORD: &str = "manager-password";
 
 const PROGRAMS: [&str; 2] = ["/usr/sbin/ns-slapd", "/usr/sbin/dscreate"];
 
-/// Builds an instance below the directory `$1` with the ports `$2` and `$3` (TLS), and a certificate if `$4`.
+/// A shell script that builds an instance below the folder `$1` with the ports `$2` and `$3` (TLS), and a certificate
+/// if `$4`.
 ///
-/// `dscreate` knows one prefix, `/usr`, and asks systemd to start what it made. A private copy of
-/// its templates with every path moved below a prefix of ours avoids both. The password policy goes
-/// into the template, because a policy that is set later would need one more connection and leaves
-/// the access log buffered until then.
+/// `dscreate` supports only the prefix `/usr`, and asks systemd to start the instance. A private copy of its templates,
+/// with every path moved below our own prefix, avoids both. The password policy goes into the template. Setting it
+/// later would need one more connection, and would leave the access log buffered until then.
 const CREATE: &str = r#"set -eu
 here=$1 port=$2 secure=$3 prefix=$1/root
 umask 022
@@ -72,7 +72,7 @@ exec dscreate from-file "$here/ds.inf"
 #[derive(Debug)]
 pub struct DirectoryServer389 {
     scratch: Scratch,
-    /// `dscreate` has ended, but the server that it started stays in its process group.
+    /// The process group of `dscreate`. That program has ended, but the server that it started stays in the group.
     group: Process,
     address: SocketAddr,
     secure_address: SocketAddr,
@@ -98,7 +98,7 @@ impl DirectoryServer389 {
         packages::require(&PROGRAMS);
         let watch = Stopwatch::start();
         let scratch = Scratch::new("389");
-        // The server runs as `dirsrv`, which must be able to reach and to write the directory.
+        // The server runs as `dirsrv`, which must be able to reach and to write its folder.
         std::fs::set_permissions(scratch.path(), PermissionsExt::from_mode(0o755)).expect("open the directory");
         process::run(Command::new("chown").arg("dirsrv:dirsrv").arg(scratch.path()));
         let (address, secure_address) = (ports::free_address(), ports::free_address());
@@ -113,7 +113,7 @@ impl DirectoryServer389 {
         let status = creation.wait(Duration::from_secs(180));
         assert!(status.success(), "dscreate: {}\n{}", Process::describe(status), creation.log());
         let server = Self { scratch, group: creation, address, secure_address };
-        // The default scheme makes every bind slow on purpose.
+        // The default password storage scheme makes every bind slow on purpose.
         for (attribute, value) in [
             ("passwordStorageScheme", "SSHA512"),
             ("nsslapd-rootpwstoragescheme", "SSHA512"),
@@ -148,7 +148,7 @@ impl DirectoryServer389 {
     /// Restarts the server after [`DirectoryServer389::stop`], on the same ports and with the same data.
     pub fn start_again(&mut self) {
         let root = self.scratch.join("root");
-        // Remove the lock. Otherwise the server would mistake the killed process for a running one until init has
+        // Remove the lock file. Otherwise the server would mistake the killed process for a running one until init has
         // reaped it.
         std::fs::remove_dir_all(root.join("run/lock/dirsrv/slapd-tests/server")).expect("remove the lock");
         self.group = Process::start(
@@ -164,7 +164,8 @@ impl DirectoryServer389 {
         });
     }
 
-    /// The process, for freezing it. It is the server's only after [`DirectoryServer389::start_again`].
+    /// Returns the process, so that a test can freeze it. It is the server's own process only after
+    /// [`DirectoryServer389::start_again`].
     pub fn process(&self) -> &Process {
         &self.group
     }
@@ -186,7 +187,7 @@ impl DirectoryServer389 {
     /// becomes the entry with the same cn.
     pub fn trust_clients_of(&self, authority: &Authority) {
         let database = self.scratch.join("root/etc/dirsrv/slapd-tests");
-        // The server's user cannot read the CA's own folder.
+        // Copy the certificate, because the server's Unix user cannot read the CA's folder.
         let certificate = database.join("clients-ca.pem");
         std::fs::copy(&authority.ca_file, &certificate).expect("copy the authority's certificate");
         process::run(

@@ -1,4 +1,4 @@
-//! What the servers have in common that `tests/directories/install.sh` fetches.
+//! Helpers for the directory servers that `tests/directories/install.sh` downloads.
 
 use std::path::PathBuf;
 use std::process::Command;

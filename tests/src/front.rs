@@ -130,7 +130,7 @@ impl Request {
 /// The connection to the real directory that belongs to one client.
 pub struct Server {
     connection: Connection,
-    /// The name of the last successful login.
+    /// The bind name of the last successful login on this connection.
     pub bound_as: String,
 }
 

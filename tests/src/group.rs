@@ -14,7 +14,7 @@ pub fn rules(more: &str) -> String {
 
 pub struct Group {
     name: String,
-    /// The account that looks the group up.
+    /// The account that looks up the group.
     pub reader: String,
 }
 

@@ -1,4 +1,5 @@
-//! An attacker and the user of an account, each behind an application with its own address.
+//! Test helpers for password guessing: an attacker and the user of an account, each behind an application with its own
+//! address.
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
@@ -16,10 +17,10 @@ use crate::wait::{self, PATIENCE, Stopwatch};
 pub const ATTACKER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 pub const USER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
 pub const RIGHT: &str = "right";
-/// Far more than the default of `extraGuesses` allows.
+/// The number of guesses in an attack: far more than the default of `extraGuesses` allows.
 pub const GUESSES: usize = 150;
 
-/// One bind on a connection of its own; its result code.
+/// Sends one bind on a new connection from the address `source`, and returns its result code.
 pub fn login_from(source: Ipv4Addr, front: &Endpoint, name: &str, password: &str) -> u32 {
     front.connect_from(source).bind(name, password)
 }
@@ -66,8 +67,8 @@ pub fn assert_blocked(directory: &dyn TestDirectory, source: Ipv4Addr, front: &E
     assert!(!directory.locked(dn), "the directory has locked {dn}");
 }
 
-/// Asserts that after guesses the correct password is rejected for `lock_time`, which the account's policy must have,
-/// and not permanently.
+/// Asserts that after too many guesses the correct password is rejected for `lock_time`, and not permanently.
+/// `lock_time` must be the lockout duration of the account's policy.
 ///
 /// The clock starts before the first guess, so a busy machine cannot fail the test.
 pub fn block_ends_with_the_lock_time(directory: &dyn TestDirectory, front: &Endpoint, dn: &str, lock_time: Duration) {
@@ -88,17 +89,19 @@ impl Site {
     pub fn start(settings: &Settings) -> Self {
         let site = Self { slapd: Slapd::start(settings) };
         site.set_policy(&[("pwdMaxFailure", "5"), ("pwdLockoutDuration", "1800"), ("pwdMustChange", "FALSE")]);
-        // A proxy concludes that it can read accounts only once one of them shows a password change.
+        // A proxy concludes that it can read account state only once some account shows a password change, so add one
+        // that does.
         site.add_account("changed");
         site
     }
 
-    /// Replaces attributes of the default policy.
+    /// Replaces attributes of the default password policy.
     pub fn set_policy(&self, attributes: &[(&str, &str)]) {
         front::replace(&mut self.slapd.admin(), &format!("cn=default,ou=policies,{SUFFIX}"), attributes);
     }
 
-    /// Adds an account whose password is [`RIGHT`]. It was set an hour ago, because logins wait just after a change.
+    /// Adds an account whose password is [`RIGHT`]. The password is dated an hour back, because the proxy delays logins
+    /// just after a password change.
     pub fn add_account(&self, user: &str) -> String {
         self.slapd.add_user_with(user, RIGHT, &[("pwdChangedTime", &time_after(-3_600))])
     }

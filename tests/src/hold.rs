@@ -9,7 +9,7 @@ use parking_lot::{Condvar, Mutex};
 use crate::front::{Request, Script, Server};
 use crate::wait::{self, PATIENCE};
 
-/// Ends the threads of a test that never releases its requests.
+/// The longest time that a request is held. It ends the threads of a test that never releases its requests.
 const MAX_HOLD_TIME: Duration = Duration::from_secs(600);
 
 type Matcher = Box<dyn Fn(&Request) -> bool + Send + Sync>;

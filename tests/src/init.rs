@@ -1,4 +1,4 @@
-//! Runs `bindproxy init` in an empty folder, and then the proxy with the result.
+//! Runs `bindproxy init` in an empty folder, and then starts the proxy with the generated configuration.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -38,13 +38,13 @@ impl Default for Init {
 }
 
 impl Init {
-    /// Returns the options for a service account.
+    /// Returns the `init` options for a service account.
     pub fn account(&self, name: &str, password: &str) -> Vec<String> {
         let file = self.inputs.write("password", format!("{password}\n"));
         vec![format!("--bind-dn={name}"), format!("--password-file={}", file.display())]
     }
 
-    /// Returns the command with these arguments, and with free ports unless it is for Kubernetes.
+    /// Returns the `init` command with these arguments. It gets free ports, unless it generates a Kubernetes resource.
     pub fn command(&self, arguments: &[String]) -> Command {
         let mut command = Command::new(binary());
         command.current_dir(self.folder.path()).env(PATIENT_READS_VARIABLE, "1").arg("init").args(arguments);
@@ -59,7 +59,7 @@ impl Init {
         Outcome { code: status.code().expect("an exit code"), output }
     }
 
-    /// Returns the report.
+    /// Runs `init`, asserts that it succeeds, and returns its output.
     pub fn succeed(&self, arguments: &[String]) -> String {
         let Outcome { code, output } = self.run(arguments);
         assert_eq!(code, 0, "{output}");
@@ -74,7 +74,7 @@ impl Init {
         outcome.output
     }
 
-    /// Returns the option that pins the untrusted certificate at `url`.
+    /// Returns the `init` option that pins the untrusted certificate at `url`.
     pub fn pin(&self, url: &str) -> String {
         let error = self.fail(1, &[url.to_owned()]);
         let shown = error.lines().find_map(|line| line.strip_prefix("  SHA-256 fingerprint: "));
@@ -94,7 +94,7 @@ impl Init {
         fs::read_to_string(self.folder.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    /// Runs the command at the end of `report`, and waits until the proxy is ready.
+    /// Runs the command that `init` suggests at the end of its output `report`, and waits until the proxy is ready.
     pub fn start(&self, report: &str) -> Process {
         let line = report.lines().last().and_then(|line| line.strip_prefix("  bindproxy ")).expect("the next command");
         let mut command = Command::new("sh");
@@ -106,7 +106,7 @@ impl Init {
         proxy
     }
 
-    /// Runs another command with the written configuration, and returns its output.
+    /// Runs another `bindproxy` command with the configuration that `init` wrote, and returns its output.
     pub fn ask(&self, arguments: &[&str]) -> String {
         let mut command = Command::new(binary());
         command.current_dir(self.folder.path()).env(PATIENT_READS_VARIABLE, "1");
@@ -123,7 +123,7 @@ impl Init {
     }
 }
 
-/// Returns the URL of a server with TLS, and the option with its CA.
+/// Returns the `init` arguments for a server with TLS: its URL, and the option with its CA.
 pub fn server(endpoint: &Endpoint) -> Vec<String> {
     vec![endpoint.url(), format!("--ca-file={}", endpoint.ca_file.as_ref().expect("an endpoint with TLS").display())]
 }

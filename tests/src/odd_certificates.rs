@@ -14,7 +14,7 @@ pub fn with_certificate(slapd: &mut Slapd, script: &str) {
     slapd.start_again();
 }
 
-/// The script for an expired certificate.
+/// Returns the shell script that creates an expired certificate.
 pub fn expired(slapd: &Slapd) -> String {
     let Identity { certificate_file, key_file } = slapd.authority().expired_server("expired");
     format!("cp {} server.crt; cp {} server.key", certificate_file.display(), key_file.display())

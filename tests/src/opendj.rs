@@ -141,7 +141,8 @@ impl OpenDj {
         assert_eq!(self.admin().ask(&request::extended(PASSWORD_POLICY_STATE, Some(&value))).code(), 0);
     }
 
-    /// Runs a command line with one of the server's tools, and adds the connection and the credentials.
+    /// Runs a command line with one of OpenDJ's tools, and adds the options for the connection and the manager's
+    /// credentials.
     pub fn run_as_manager(&self, command: &str) {
         let inherited = std::env::var("PATH").expect("a PATH");
         process::run(

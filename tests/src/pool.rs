@@ -16,7 +16,7 @@ use crate::wait::PATIENCE;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Answer {
     pub entries: usize,
-    /// A hash of the entries in their order, and of the value of an extended response.
+    /// A hash of the returned entries in their order, and of the value of an extended response.
     pub digest: u64,
     pub end: End,
 }
@@ -57,7 +57,8 @@ pub fn ask(connection: &mut Connection, operation: &[u8], controls: &[Vec<u8>]) 
     ask_slowly(connection, operation, controls, |_| {})
 }
 
-/// Calls `before_reading` with the number of entries so far, before each message.
+/// Sends a request and reads its answers. Before each message, calls `before_reading` with the number of entries so
+/// far.
 pub fn ask_slowly(
     connection: &mut Connection,
     operation: &[u8],
@@ -95,7 +96,7 @@ fn exchange(
     mut before_reading: impl FnMut(usize),
 ) -> (Answer, Option<Frame>) {
     let id = connection.next_id();
-    // A server that has closed the connection may have said why.
+    // Ignore a send error: a server that has closed the connection may have sent the reason, which is read next.
     let _closed = connection.try_send(&request::message_with(id, operation, controls));
     let (mut entries, mut digest) = (0, DefaultHasher::new());
     let (end, result) = loop {

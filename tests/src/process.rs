@@ -87,7 +87,7 @@ impl Process {
     /// Stops (SIGSTOP) every process of the group: a server that hangs with its sockets open.
     pub fn freeze(&self) {
         rustix::process::kill_process_group(pid(self.child.id()), Signal::STOP).expect("stop the process group");
-        // The other threads keep running until one of them has received the signal.
+        // After SIGSTOP, the threads of the process keep running until one of them has received the signal.
         wait::until_true(&format!("{} to stand still", self.name), wait::PATIENCE, || self.are_threads_in(&['T', 'Z']));
     }
 
@@ -113,7 +113,7 @@ impl Process {
         wait::until(&format!("the end of {name}"), limit, || self.exited())
     }
 
-    /// Returns the CPU time of all its threads, in user space and in the kernel, in steps of 10 ms.
+    /// Returns the CPU time of all threads of the process, in user space and in the kernel, in steps of 10 ms.
     pub fn cpu_time(&self) -> Duration {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).expect("read /proc");
         let (_, fields) = stat.rsplit_once(") ").expect("the fields after the program's name");

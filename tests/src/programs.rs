@@ -1,7 +1,7 @@
 //! Builds the project's programs from the current sources.
 //!
-//! The programs belong to other packages, so `cargo test --test openldap` does not build them, and would otherwise test
-//! outdated binaries.
+//! The programs belong to other Cargo packages, so `cargo test --test openldap` does not build them. Without this
+//! module, it would test outdated binaries.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -28,12 +28,13 @@ pub fn plugin() -> PathBuf {
 }
 
 fn current(name: &str) -> PathBuf {
-    // target/debug/deps/suite-0123456789abcdef
+    // The path of a test binary looks like target/debug/deps/suite-0123456789abcdef.
     let test = std::env::current_exe().expect("the path of this test");
     let folder = test.parent().and_then(Path::parent).expect("a test lies in target/PROFILE/deps");
     let program = folder.join(name);
     let Some(cargo) = std::env::var_os("CARGO") else {
-        // The test was started by hand, perhaps on a machine without Rust.
+        // The test binary was started without Cargo, perhaps on a machine without Rust, so the program cannot be built
+        // here.
         assert!(program.exists(), "{} is not there: run this test with `cargo test`", program.display());
         return program;
     };
@@ -45,7 +46,7 @@ fn current(name: &str) -> PathBuf {
     std::fs::create_dir_all(&kept).expect("make the folder for the programs under test");
     reaper::remove_directory(&kept);
     let link = kept.join(name);
-    // An earlier process may have had the same ID.
+    // Remove any link left by an earlier process that had the same ID.
     let _ = std::fs::remove_file(&link);
     std::fs::hard_link(&program, &link).unwrap_or_else(|error| panic!("link {}: {error}", program.display()));
     link
@@ -55,7 +56,8 @@ fn current(name: &str) -> PathBuf {
 fn build_command(cargo: &Path, name: &str, folder: &Path) -> Command {
     let mut command = Command::new(cargo);
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
-    // With a test among the targets, the libraries have the features of the tests, and are not built again.
+    // Naming a test among the build targets gives the libraries the same Cargo features as in the tests, so they are
+    // not built again.
     command.args(["build", "--workspace", "--test=directory", "--bin", name]);
 
     let profile = folder.file_name().expect("the folder of a profile");
@@ -69,7 +71,8 @@ fn build_command(cargo: &Path, name: &str, folder: &Path) -> Command {
     }
     command.arg("--target-dir").arg(target_folder);
 
-    // `.ci/test` sets this variable only for running the test. Passing it to the build would rebuild some libraries.
+    // `.ci/test` sets `RUSTC_BOOTSTRAP` only for running the test. Passing it to the build would rebuild some
+    // libraries.
     match option_env!("RUSTC_BOOTSTRAP") {
         Some(value) => command.env("RUSTC_BOOTSTRAP", value),
         None => command.env_remove("RUSTC_BOOTSTRAP"),

@@ -167,7 +167,7 @@ pub fn pod(namespace: &str, name: &str, labels: &Value, address: SocketAddr, por
 }
 
 #[test]
-fn only_the_for_clause_of_a_rule_is_shortened() {
+fn only_the_for_duration_of_an_alert_rule_is_shortened() {
     let rules = "  - alert: A\n    for: 15m\n    annotations:\n      description: >-\n        wait for: me\n";
     assert_eq!(hasty(rules), rules.replace("for: 15m", "for: 1s"));
 }

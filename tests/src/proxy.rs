@@ -16,11 +16,12 @@ pub use crate::programs::proxy as binary;
 use crate::scratch::Scratch;
 use crate::{ports, scrape, wait};
 
-/// If this is `1`, no proxy is started, and clients connect to the first upstream instead. What a suite expects of the
-/// directory must then still hold, and what it expects of the proxy must fail.
+/// If this environment variable is `1`, no proxy is started, and clients connect to the first upstream instead. A
+/// suite's assertions about the directory must then still hold, and those about the proxy must fail.
 const DIRECT_VARIABLE: &str = "BINDPROXY_TESTS_DIRECT";
 
-/// Makes a debug build wait for each account read for the full request timeout, instead of half a second.
+/// This environment variable makes a debug build wait the full request timeout for each read of account state, instead
+/// of half a second.
 pub const PATIENT_READS_VARIABLE: &str = "BINDPROXY_TESTS_PATIENT_READS";
 
 /// Fields of `upstreamPolicy` with long timeouts, for a test that counts attempts and must not fail on a busy machine.
@@ -35,7 +36,7 @@ pub struct Configuration {
     written_upstreams: Vec<String>,
     resolv_conf: Option<PathBuf>,
     hosts: Option<PathBuf>,
-    /// Top level lines: `cache: {...}`.
+    /// Top level lines of the configuration file, such as `cache: {...}`.
     sections: Vec<String>,
     /// Further lines of `listeners`.
     listeners: Vec<String>,
@@ -101,7 +102,8 @@ impl Configuration {
 
     /// Makes the proxy a member of a cluster.
     ///
-    /// This writes the section `cache` too, because it names the hashing key. Give its other fields as `cache_fields`.
+    /// This method writes the `cache` section as well as `cluster`, because `cache` names the hashing key. Give its
+    /// other fields as `cache_fields`.
     pub fn member(mut self, member: &MemberConfig, cache_fields: &str) -> Self {
         self.sections.extend(member.sections(cache_fields).lines().map(str::to_owned));
         self
@@ -175,8 +177,8 @@ impl Configuration {
         self
     }
 
-    /// Lets a bind go on without the state of its account after half a second, and lets the proxy detect slow logins of
-    /// its service account, as in production.
+    /// Keeps the production time limits. A bind goes on without its account's state if reading that takes over half a
+    /// second, and the proxy detects slow logins of its service account.
     pub fn keep_read_limit(mut self) -> Self {
         self.keeps_read_limit = true;
         self
@@ -378,7 +380,7 @@ impl Proxy {
         self.process = Some(self.configuration.launch(self));
     }
 
-    /// Sets the program of the next start.
+    /// Sets the binary that the next start of the proxy runs.
     pub fn set_program(&mut self, program: &Path) {
         self.configuration.program = Some(program.to_owned());
     }

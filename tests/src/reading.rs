@@ -47,12 +47,13 @@ impl Reading {
         Self { proxy: configuration.section("directory", &section).start(), files }
     }
 
-    /// What `/statusz` says about the access to accounts.
+    /// What `/statusz` says about the proxy's ability to read account state.
     pub fn access(&self) -> Value {
         self.access_at(0)
     }
 
-    /// Waits for the first policy discovery at that server, which may finish after a read has been answered.
+    /// Waits until the proxy has first read the lockout policies of this upstream, which may finish after an account
+    /// read has been answered.
     pub fn access_at(&self, upstream: usize) -> Value {
         wait::until("the survey", PATIENCE, || {
             Some(self.upstream(upstream)["accounts"].take()).filter(Value::is_object)
@@ -67,16 +68,18 @@ impl Reading {
 
     pub fn has_access(&self) -> bool {
         let access = self.access();
-        // 389 DS tracks passwords, but no entry shows it before the first change.
+        // 389 DS records password changes, but no entry shows that before the first change, so `NotTracked` is accepted
+        // too.
         access["reason"] == "Readable" || access["reason"] == "NotTracked"
     }
 
-    /// What `explain` says about the account at the directory.
+    /// What the `explain` command says about the account's state in the directory.
     pub fn explain(&self, name: &str) -> Value {
         explain(&self.proxy, name)
     }
 
-    /// Waits for the first policy discovery, and returns what `/statusz` then says about lockouts.
+    /// Waits until the proxy has first read the lockout policies, and returns what `/statusz` then says about the risk
+    /// of lockouts.
     pub fn safety(&self) -> Value {
         wait::until_true("the survey", PATIENCE, || self.proxy.log().contains("the state of accounts can"));
         self.upstream(0)["lockout"].clone()
@@ -96,7 +99,7 @@ pub fn explain(proxy: &Proxy, name: &str) -> Value {
     explained["directories"][0].clone()
 }
 
-/// Asks for an explanation. Returns the HTTP status and the answer.
+/// Asks the admin API's `explain` endpoint about an account. Returns the HTTP status and the answer.
 pub fn ask(proxy: &Proxy, name: &str) -> (u16, Value) {
     let encoded: String = name.bytes().map(|octet| format!("%{octet:02x}")).collect();
     let (status, body) = proxy.get(&format!("/api/v1/explain?name={encoded}")).expect("an answer");

@@ -1,6 +1,6 @@
 //! The earlier releases, which `tests/releases` lists.
 //!
-//! Their files come from the history of git, so a test cannot be made to pass by refreshing them.
+//! The files of a release come from the git history, so a test cannot be made to pass by regenerating them.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -53,12 +53,12 @@ impl Release {
         self.built(&[])
     }
 
-    /// Returns the path of the release's operator, which is built in the same way.
+    /// Returns the path of the release's operator. The first call on a machine builds it.
     pub fn operator(self) -> PathBuf {
         self.built(&["--operator"])
     }
 
-    /// Returns the path of the release's kubectl plugin, which is built in the same way.
+    /// Returns the path of the release's kubectl plugin. The first call on a machine builds it.
     pub fn plugin(self) -> PathBuf {
         self.built(&["--plugin"])
     }

@@ -22,7 +22,7 @@ pub const PEOPLE: &str = "ou=people,dc=example,dc=org";
 pub const ADMIN: &str = "cn=admin,dc=example,dc=org";
 pub const ADMIN_PASSWORD: &str = "admin-password";
 
-/// The loader replaces `$LIB` by the directory of the architecture.
+/// The dynamic loader replaces `$LIB` with the library folder of the machine's architecture.
 pub(crate) const FAKE_TIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 const CONFIGURATION: &str = "slapd.conf";
 const OPENSSL_CONFIGURATION: &str = "openssl.cnf";
@@ -63,7 +63,7 @@ pub struct Settings {
     pub most_views: Option<u32>,
     /// The overlay otp: a one-time code follows the password of accounts that have a token.
     pub checks_codes: bool,
-    /// Copies the accounts of this provider every few seconds.
+    /// Makes the server a replica that copies the accounts of this provider every few seconds.
     pub follows: Option<Endpoint>,
     /// `sync_use_subentry`: keeps the `contextCSN` of the replicated data in `cn=ldapsync`.
     pub has_sync_subentry: bool,
@@ -92,7 +92,7 @@ pub struct Settings {
 pub enum Evidence {
     #[default]
     Log,
-    /// Only [`Slapd::operations`], for runs whose log would take a gigabyte.
+    /// Only the operation counters of [`Slapd::operations`], for tests whose log would take a gigabyte.
     Counters,
 }
 
@@ -166,7 +166,7 @@ impl Slapd {
         Self { process, scratch, address, secure_address, everywhere, clock_lead, evidence, authority }
     }
 
-    /// Adds the entries with which an instance that is not empty starts.
+    /// Adds the initial entries, which an instance lacks if it was started empty.
     pub fn fill(&self) {
         let mut add = Command::new("ldapadd");
         add.args(["-x", "-H", &self.endpoint().url(), "-D", ADMIN, "-w", ADMIN_PASSWORD, "-e", "relax", "-f"]);
@@ -303,15 +303,15 @@ impl Slapd {
         self.admin().values(dn, attribute)
     }
 
-    /// Failed binds that the password policy recorded (it stops counting at the lock).
+    /// Failed binds that the password policy recorded (it stops counting once the account is locked).
     pub fn failures(&self, dn: &str) -> usize {
         self.values(dn, "pwdFailureTime").len()
     }
 
     /// Returns whether the account is locked, and waits until the server enforces the lockout.
     ///
-    /// slapd lets the right password in if the lock is dated in a second that began only a few milliseconds ago.
-    /// Apparently it compares that date with the kernel's coarse clock, which still shows the second before.
+    /// slapd accepts the correct password if the lockout's timestamp is in a second that began only a few milliseconds
+    /// ago. Apparently it compares that timestamp with the kernel's coarse clock, which still shows the second before.
     pub fn locked(&self, dn: &str) -> bool {
         const MAX_CLOCK_LAG: Duration = Duration::from_millis(50);
         let is_locked = !self.values(dn, "pwdAccountLockedTime").is_empty();
@@ -368,7 +368,7 @@ impl Slapd {
     }
 }
 
-/// Signed, because slapd may log the end of a short connection before its beginning.
+/// The counts are signed, because slapd may log the end of a short connection before its beginning.
 #[derive(Clone, Copy, Debug)]
 pub struct Connections {
     pub open: isize,

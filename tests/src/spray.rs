@@ -1,4 +1,5 @@
-//! A site of 300 accounts at which five passwords are tried for every name. The oracle is slapd's counter and log.
+//! A password spraying attack that tries five passwords on each of 300 accounts. Tests check slapd's failure counts and
+//! log.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -32,7 +33,8 @@ impl Site {
         };
         let slapd = Slapd::start(&Settings { entries: (0..ACCOUNTS).map(entry).collect(), ..settings });
         slapd.modify(&format!("cn=default,ou=policies,{SUFFIX}"), &[(Change::Replace, "pwdMaxFailure", &[b"5"])]);
-        // A proxy considers accounts readable only once one of them shows a password change.
+        // A proxy concludes that it can read account state only once some account shows a password change, so add one
+        // that does.
         slapd.add_user("changed", "right");
         Self { slapd }
     }
@@ -64,8 +66,8 @@ impl Site {
         let logged = binds(&self.slapd);
         let failed_binds = |number| logged.iter().filter(|(name, code)| *code == 49 && *name == dn(number)).count();
         for number in 0..ACCOUNTS {
-            // Sprayed passwords are rejected only for accounts that have never logged in. The other accounts use their
-            // failure budget.
+            // The proxy itself rejects sprayed passwords only for accounts that have never logged in. For other
+            // accounts, it forwards as many failures as soft lockout allows.
             let expected = match number {
                 _ if !is_newcomer(number) => 2..=2,
                 _ if number < tried => 0..=2,
@@ -138,7 +140,7 @@ pub fn binds(slapd: &Slapd) -> Vec<(String, u32)> {
     })
 }
 
-/// Returns the names of the hits in an answer of `/api/v1/sprays`.
+/// Returns the names that logged in with a sprayed password, from an answer of `/api/v1/sprays`.
 pub fn hits(report: &Value) -> BTreeSet<String> {
     let hits = report["hits"].as_array().unwrap_or_else(|| panic!("no hits in {report}"));
     hits.iter().map(|hit| hit["name"].as_str().expect("a name").to_owned()).collect()

@@ -41,7 +41,7 @@ pub fn hammer_expecting(code: u32, front: &Endpoint, name: &str, password: &str)
     }
 }
 
-/// One bind on a connection of its own; its result code.
+/// Sends one bind on a new connection, and returns its result code.
 pub fn login(front: &Endpoint, name: &str, password: &str) -> u32 {
     front.connect().bind(name, password)
 }
@@ -70,7 +70,8 @@ pub fn one_stale_password_counts_once(
     directory.assert_failures(name, 1);
     assert_eq!(directory.binds(name) - before, 2, "binds in the directory's log");
 
-    // A success clears the directory's counter, so from here on the binds are counted in its log.
+    // A successful login clears the directory's failure count, so from here on the binds are counted in the directory's
+    // log.
     let user = thread::scope(|scope| {
         let user = scope.spawn(|| (0..5).map(|_| login(front, name, right)).collect::<Vec<_>>());
         hammer_expecting(49, front, name, stale);

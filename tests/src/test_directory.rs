@@ -16,7 +16,7 @@ pub trait Served: Sync {
     fn start_tls(&self) -> Endpoint;
 }
 
-/// A real directory. It is the oracle of a suite: tests check the proxy's guarantees against its counters and its log.
+/// A real directory. Tests check the proxy's guarantees against its failure counts and its log.
 pub trait TestDirectory: Served {
     /// Returns a connection bound as the administrator.
     fn admin(&self) -> Connection;
@@ -24,7 +24,7 @@ pub trait TestDirectory: Served {
     fn add_user(&self, user: &str, password: &str) -> String;
     /// Modifies an entry as the administrator.
     fn modify(&self, dn: &str, changes: &[(Change, &str, &[&[u8]])]);
-    /// Ends a lock, as an administrator does.
+    /// Unlocks an account, as an administrator does.
     fn unlock(&self, dn: &str);
     /// Returns the account's own failure counter (`pwdFailureTime`, `passwordRetryCount`, `badPwdCount`).
     fn failures(&self, dn: &str) -> usize;
@@ -38,8 +38,8 @@ pub trait TestDirectory: Served {
         assert_eq!(self.failures(dn), expected, "{dn}");
     }
 
-    /// Binds once at `front`, and waits until the same bind could be repeated without a lock: 389 DS counts an expired
-    /// password as a failure, and clears the counter only after it has answered.
+    /// Binds once at `front`, and waits until the same bind could be repeated without locking the account. 389 DS
+    /// counts an expired password as a failure, and clears the failure count only after it has answered.
     fn bind_and_await_counter(&self, front: &Endpoint, name: &str, password: &str) -> Frame {
         let answer = front.connect().ask(&request::bind(name, password));
         if answer.diagnostic() == "password expired!" {
@@ -61,7 +61,8 @@ pub trait TestDirectory: Served {
 /// The number of failed binds that locks an account, in every test directory.
 pub const MAX_FAILURES: usize = 3;
 
-/// Each directory has these methods itself, so that its own suites need no trait.
+/// Implements the trait by calling each directory type's own methods of the same name, which its own test suites use
+/// without the trait.
 macro_rules! forward {
     ($trait:ident for [$($directory:ident),+] $methods:tt) => { $(forward!(@ $trait $directory $methods);)+ };
     (@ $trait:ident $directory:ident { $($method:ident($($name:ident: $kind:ty),*) $(-> $result:ty)?),+ $(,)? }) => {

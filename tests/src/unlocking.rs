@@ -16,7 +16,8 @@ pub fn advised_command(proxy: &Proxy, dn: &str) -> String {
     command.to_owned()
 }
 
-/// Asserts that the manual shows the same command for Alice. Its connection options are on a continuation line.
+/// Asserts that the manual shows the same unlock command for its example user Alice. The manual has the connection
+/// options on a continuation line.
 pub fn assert_in_manual(command: &str, user: &str) {
     let expected = command.replace(user, "alice");
     let page = std::fs::read_to_string(PAGE).expect("read the manual");

@@ -175,7 +175,7 @@ fn is_problem(condition: &Condition) -> bool {
 }
 
 /// `Available` stays true when a single pod is missing. Outside a rollout, no other condition explains why that pod is
-/// missing or kept unready.
+/// missing or deliberately kept unready.
 fn is_only_explanation(condition: &Condition, all: &[Condition]) -> bool {
     let Some(why) = pod_remarks(&condition.message) else { return false };
     condition.type_ == "Available" && !all.iter().any(|other| is_problem(other) && other.message.contains(why))
@@ -188,15 +188,15 @@ fn waits_for_new_pod(condition: &Condition, bind_proxy: &BindProxy) -> bool {
     let mut all = status.conditions.iter();
     let Some(peers) = all.find(|it| it.type_ == "PeersConnected" && it.reason == "Joining") else { return false };
     let are_apart = match status.peers {
-        // While no pod is ready, the operator keeps the previous counts.
+        // While no pod is ready, the operator keeps the previous peer counts in the status.
         Some(Peers { expected, alive }) => expected == status.ready_replicas && alive < expected,
         None => peers.message.contains("is not connected to"),
     };
     are_apart && condition.message.ends_with(&peers.message)
 }
 
-/// Describes each condition in a line, as `check` describes servers. The rows of docs/conditions.md have the
-/// same form as `Accepted=False/InvalidSpec`.
+/// Describes each condition in a line, in the format that the `check` command uses for servers. A condition is written
+/// like `Accepted=False/InvalidSpec`, as in the rows of docs/conditions.md.
 pub fn conditions(bind_proxy: &BindProxy) -> Conditions {
     let mut text = String::new();
     let mut is_good = true;
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_peer_counts_determine_whether_a_joining_pod_is_a_failure() {
+    fn a_joining_pod_is_a_failure_unless_the_peer_counts_show_that_it_is_ready_and_seeking_peers() {
         for (ready, expected, alive, is_good) in [(3, 3, 2, true), (1, 1, 1, false), (0, 3, 2, false)] {
             let status = json!({
                 "readyReplicas": ready, "peers": {"expected": expected, "alive": alive},
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_warning_about_sidecars_is_shown_by_status_and_check_and_is_no_failure() {
+    fn a_sidecar_warning_is_shown_by_the_status_and_check_commands_and_is_not_a_failure() {
         let available = condition("Available", "True", "PodsReady", "1 of 1 sidecars are ready; warning: hostNetwork");
         let wiki = bind_proxy("wiki", json!({"conditions": [condition("Ready", "True", "Ready", ""), available]}));
         let Conditions { text, is_good } = conditions(&wiki);

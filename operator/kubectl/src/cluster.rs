@@ -104,7 +104,8 @@ impl Cluster {
                 self.namespace
             );
         }
-        // Prefer the sidecars, which serve the logins: a network policy may isolate the operator's member from them.
+        // Prefer the sidecars, which serve the logins: a network policy may isolate the extra cluster member that the
+        // operator runs from them.
         pods.sort_by_key(|pod| (!is_ready(pod), is_member(pod)));
         Ok(pods)
     }
@@ -155,7 +156,7 @@ impl Cluster {
     /// Returns the log of the proxy in this pod, or of its previous run.
     pub async fn log(&self, pod: &Pod, previous: bool) -> anyhow::Result<String> {
         let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        // Other containers may have been injected.
+        // Name the proxy's container, because other containers may have been injected into the pod.
         let container = Some(CONTAINER.to_owned());
         let parameters = LogParams { container, previous, ..LogParams::default() };
         pods.logs(&pod.name_any(), &parameters).await.map_err(api_server_message)

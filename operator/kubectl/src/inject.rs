@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn no_patch_is_printed_for_another_mode_a_rejected_spec_or_an_unobserved_spec() {
+    fn no_patch_is_printed_unless_the_operator_has_accepted_the_latest_spec_in_sidecar_mode() {
         for bind_proxy in [wiki("StatefulSet", "True", 2), wiki("Sidecar", "False", 2), wiki("Sidecar", "True", 1)] {
             assert!(patch(&bind_proxy, &InjectArgs::default(), &[]).is_err());
         }

@@ -269,7 +269,7 @@ async fn print_patch(
 /// Returns `is_good`.
 fn print(text: &str, is_good: bool) -> anyhow::Result<bool> {
     match io::stdout().lock().write_all(text.as_bytes()) {
-        // The reader closed the pipe, as in `kubectl bindproxy offenders | head`.
+        // The program that reads the output closed the pipe, as in `kubectl bindproxy offenders | head`.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(is_good),
         written => Ok(written.map(|()| is_good)?),
     }

@@ -1,6 +1,7 @@
 //! Finds the pull Secrets that an application inherits from its ServiceAccount.
 //!
-//! A pod inherits them only if it lists none itself, so a patch that adds the sidecar's Secrets must list these too.
+//! A pod inherits the pull Secrets of its ServiceAccount only if it lists none itself, so a patch that adds the
+//! sidecar's Secrets must list the inherited ones too.
 
 use serde_json::Value;
 
@@ -16,7 +17,8 @@ pub struct Inherited {
     pub warnings: Vec<String>,
 }
 
-/// Reads the ServiceAccount `account`, or else that of the workload which has the name of the BindProxy.
+/// Reads the pull Secrets of the ServiceAccount `account`. Without `account`, uses the ServiceAccount of the workload
+/// that has the same name as the BindProxy.
 pub async fn inherited(cluster: &Cluster, account: Option<String>, kind: Kind, bind_proxy: &str) -> Inherited {
     let mut inherited = Inherited::default();
     let account = match account {

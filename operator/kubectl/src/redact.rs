@@ -5,7 +5,7 @@ use serde_json::Value;
 
 const REDACTED: &str = "(redacted)";
 
-/// Removes names from a log in either format.
+/// Removes user names from a log in text or JSON format.
 pub fn log(text: &str) -> String {
     text.lines().map(|line| self::line(line) + "\n").collect()
 }
@@ -17,7 +17,7 @@ fn line(line: &str) -> String {
             value.to_string()
         }
         Ok(_) | Err(_) => match line.split_once(" name=") {
-            // A name may contain spaces, so the rest of the line is redacted. A short hash, which begins with `~`, is
+            // A name may contain spaces, so the rest of the line is redacted. A hashed name, which begins with `~`, is
             // kept.
             Some((before, name)) if !name.starts_with('~') => format!("{} name={REDACTED}", without_names(before)),
             Some(_) | None => without_names(line),
@@ -32,7 +32,7 @@ fn redact(value: &mut Value) {
         Value::Object(fields) => {
             for (field, value) in fields {
                 match value {
-                    // A short hash stays, so that the lines about one user can be found.
+                    // A hashed name, which begins with `~`, is kept, so that the lines about one user can be found.
                     Value::String(name) if field == "name" && !name.starts_with('~') => *value = REDACTED.into(),
                     _ => redact(value),
                 }
@@ -58,7 +58,7 @@ fn without_names(text: &str) -> String {
     kept.join(" ")
 }
 
-/// Returns true for `ou=people`.
+/// Returns true if the text begins like a DN, as `ou=people` does.
 fn begins_with_attribute(text: &str) -> bool {
     let attribute = text.split_once('=').map_or("", |(attribute, _)| attribute);
     attribute.starts_with(|first: char| first.is_ascii_alphabetic())

@@ -1,4 +1,4 @@
-//! The last seven days of a BindProxy in one line.
+//! Summarizes a BindProxy's report about the last seven days in one line.
 
 use std::collections::BTreeSet;
 

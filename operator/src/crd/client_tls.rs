@@ -11,7 +11,7 @@ use super::{CaRef, ObjectName};
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "ClientTls-{Mode}", bound = "Mode: JsonSchema + Default + Serialize")]
 pub struct ClientTls<Mode> {
-    // Without a comment, the field has the description of `Mode`.
+    // This field has no doc comment, so that the schema shows the description of the type `Mode` instead.
     #[serde(default)]
     pub mode: Mode,
     /// The minimum TLS version to accept.

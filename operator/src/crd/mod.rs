@@ -71,7 +71,8 @@ pub use upstream::{Sharing, Upstream, UpstreamPolicy, UpstreamTls, UpstreamTlsMo
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
     printcolumn(name = "Replicas", type_ = "integer", json_path = ".status.readyReplicas"),
-    // A column shows the first field that exists. Its path must begin with a dot, so the union follows `..`.
+    // A column of `kubectl get` shows the first of these fields that exists. Its JSONPath must begin with a dot, so the
+    // list of fields follows `..`.
     printcolumn(name = "Desired", type_ = "integer", json_path = "..['status.labeledPods','spec.replicas']"),
     printcolumn(name = "Upstreams", type_ = "string", json_path = ".status.upstreamSummary"),
     printcolumn(
@@ -185,7 +186,8 @@ pub struct BindProxySpec {
     pub relays: Vec<Relay>,
     /// The ports that clients connect to. Default: the listener `ldaps`, with LDAPS on port 636. For sidecars, it is
     /// the listener `ldap` on `127.0.0.1:3389`, without TLS.
-    // Not a schema default: the API server would also apply it to the listeners of existing BindProxies.
+    // The default listener is not declared in the schema, because the API server would then add it to existing
+    // BindProxies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 16))]
     #[x_kube(

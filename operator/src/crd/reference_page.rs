@@ -82,8 +82,8 @@ pub fn reference_text() -> anyhow::Result<String> {
     Ok(page)
 }
 
-/// Writes a list of the fields that are described elsewhere, a heading for each other field, and then the sections of
-/// the objects.
+/// Writes the section for one object: a list of its fields that are described elsewhere, a heading for each other
+/// field, and then the sections of its nested objects.
 fn section<'a>(page: &mut String, path: &str, schema: &'a Value, described: &mut Vec<(String, &'a Value)>) {
     let Some(properties) = schema.get("properties").and_then(Value::as_object) else { return };
     let _ = writeln!(page, "\n## {path}\n\n{}", description(schema));
@@ -97,7 +97,8 @@ fn section<'a>(page: &mut String, path: &str, schema: &'a Value, described: &mut
     for field in ordered(path, schema, properties) {
         let name = field.name;
         let own_path = format!("{path}.{name}");
-        // The book's search matches only the beginnings of words, so `logging.format` would not find `spec.logging.format`.
+        // The search of the online manual matches only the beginnings of words, so `logging.format` would not find
+        // `spec.logging.format`.
         let key = own_path.strip_prefix("spec.").unwrap_or(&own_path);
         let summary = summary(&own_path, &field);
         let meaning = description(field.schema);
@@ -134,7 +135,7 @@ fn described_earlier<'a>(path: &str, schema: &'a Value, described: &mut Vec<(Str
     earlier
 }
 
-/// Returns the type, the default, and the marks of a field.
+/// Returns the type, the default, and notes such as "Required" for a field.
 fn summary(path: &str, field: &Field<'_>) -> String {
     let mut text = format!("{}.", kind(path, field.schema));
     if let Some(default) = default(field.schema) {
@@ -155,7 +156,7 @@ struct Field<'a> {
     schema: &'a Value,
 }
 
-/// Sorts required fields first, and then common ones.
+/// Sorts required fields first, and then those that most sites set.
 fn ordered<'a>(path: &str, schema: &Value, properties: &'a Map<String, Value>) -> Vec<Field<'a>> {
     let required = schema.get("required").and_then(Value::as_array);
     let mut fields: Vec<_> = properties

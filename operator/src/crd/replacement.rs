@@ -27,7 +27,8 @@ pub fn is_mounted(path: &str) -> bool {
     path.split('.').any(|name| MOUNTED.contains(&name) || name.ends_with("SecretRef"))
 }
 
-/// Returns the mark in the reference for a field such as `spec.listeners[].cacheMode`, or `None` if the pods keep running.
+/// Returns the note, such as "Replaces the pods.", that the reference page shows for a field such as
+/// `spec.listeners[].cacheMode`. Returns `None` if a change of the field leaves the pods running.
 pub fn replacement_mark(path: &str) -> Option<&'static str> {
     let is_within = |field: &&str| path.strip_prefix(field).is_some_and(|rest| rest.starts_with(['.', '[']));
     if IN_TEMPLATE.contains(&path) || IN_TEMPLATE.iter().any(is_within) || is_mounted(path) {

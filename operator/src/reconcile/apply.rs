@@ -36,7 +36,8 @@ pub struct Faults {
     pub failed: Vec<ApplyError>,
     /// The error for a rejected object that the pods can work without.
     pub tolerated: Option<ApplyError>,
-    /// The error for a rejected ConfigMap that is needed only by pods created from a saved patch.
+    /// The error for a rejected ConfigMap that is needed only by pods created from a saved `kubectl bindproxy inject`
+    /// patch.
     pub unrestored: Option<ApplyError>,
 }
 
@@ -169,7 +170,8 @@ impl Applier<'_> {
         self.write(&self.api::<ConfigMap>(), &wanted).await.map(drop)
     }
 
-    /// Creates the ConfigMaps of saved patches. One that exists is left alone, because a user may have created it.
+    /// Creates the ConfigMaps that saved `kubectl bindproxy inject` patches refer to. One that exists is left alone,
+    /// because a user may have created it.
     pub async fn restore(&self, missing: Vec<ConfigMap>, applied: &mut Faults) -> Result<(), ApplyError> {
         for config_map in missing {
             let name = config_map.name_any();
@@ -186,7 +188,8 @@ impl Applier<'_> {
         Ok(())
     }
 
-    /// A BindProxy that was accepted before this Service existed must stay accepted with a full quota.
+    /// Applies the Service that forwards to any pod, and tolerates its rejection. Earlier operators did not create this
+    /// Service, and a BindProxy that they accepted must stay accepted if the resource quota has no room for it.
     async fn any_peer_service(&self, wanted: Service, applied: &mut Faults) -> Result<(), ApplyError> {
         match self.ensure(wanted, self.ours.any_peer_service.as_deref()).await {
             Ok(_) => {}
@@ -269,8 +272,8 @@ impl Applier<'_> {
         }
     }
 
-    /// Applies an object of an optional kind. These are not watched, because their definitions can be installed and
-    /// removed at any time.
+    /// Applies an object of an optional kind, such as ServiceMonitor. These are not watched, because their definitions
+    /// can be installed and removed at any time.
     async fn ensure_dynamic(
         &self,
         kind: Option<&ApiResource>,
@@ -358,7 +361,7 @@ fn mounts(set: &StatefulSet, secret: &str) -> bool {
     set.spec.iter().flat_map(|set| &set.template.spec).flat_map(mounted_secrets).any(|name| name == secret)
 }
 
-/// An object to apply, as JSON with its own hash.
+/// An object to apply, as JSON that contains a hash of itself in an annotation.
 struct Wanted {
     kind: String,
     name: String,
@@ -381,7 +384,7 @@ impl Wanted {
     fn is_there<K: Serialize>(&self, now: &K) -> Result<bool, ApplyError> {
         let mut now = serde_json::to_value(now)
             .map_err(|error| ApplyError::Serialize(format!("{} {}", self.kind, self.name), error))?;
-        // Items of a list do not contain these fields.
+        // Objects that the API server returns in a list do not contain these fields.
         for field in ["apiVersion", "kind"] {
             now[field] = self.value[field].clone();
         }

@@ -42,7 +42,7 @@ pub struct References {
 pub struct Foreign {
     pub kind: &'static str,
     pub name: String,
-    /// Its controller, as `Kind/name`.
+    /// The object's controlling owner, as `Kind/name`.
     pub owner: Option<String>,
 }
 
@@ -72,7 +72,8 @@ pub async fn dereference(
     let mut check = OwnerCheck { client, identity, foreign: Vec::new() };
     match identity.mode {
         Mode::StatefulSet => check.objects_of_stateful_set(spec, &ours, withheld).await?,
-        // The application's own objects usually have the name of the BindProxy.
+        // Check only the headless Service: objects that have the BindProxy's own name usually belong to the
+        // application.
         Mode::Sidecar => check.object::<Service>("Service", &identity.peers(), ours.peers_service.is_some()).await?,
     }
     references.foreign = check.foreign;

@@ -11,8 +11,8 @@ use crate::reconcile::refusal::is_namespace_terminating;
 /// The API's limit for a note, in bytes.
 const MAX_NOTE_BYTES: usize = 1024;
 
-/// Returns an event for each condition that changed. Of those that are new, only a refused spec and an expired
-/// certificate are reported.
+/// Returns an event for each condition that changed. Of the conditions that appear for the first time, only a refused
+/// spec and an expired certificate are reported.
 pub fn events(previous: &BindProxyStatus, next: &BindProxyStatus) -> Vec<Event> {
     let mut events = Vec::new();
     for kind in ConditionType::ALL {
@@ -85,9 +85,10 @@ fn is_warning(kind: ConditionType, was_true: bool, status: &str, reason: &str) -
         ConditionType::Progressing => reason == "Stalled",
         ConditionType::ConfigApplied => status == "False" && reason != "Pending",
         ConditionType::PeersConnected => status == "False" && reason != "Joining",
-        // The first pods are not ready at once. If they never are, `Progressing` warns with `Stalled`.
+        // A new BindProxy gets no warning, because its first pods are not ready at once. If they never become ready,
+        // the condition `Progressing` warns with the reason `Stalled`.
         ConditionType::Available => status == "False" && was_true && reason != "ScaledToZero",
-        // The spec asks for shadow mode, and every guide begins with it.
+        // Shadow mode gets no warning, because the spec asks for it, and every production guide begins with it.
         ConditionType::LockoutSafe => status == "False" && reason != "Shadow",
         ConditionType::Ready
         | ConditionType::Accepted

@@ -1,4 +1,5 @@
-//! Keeps the operator's member from taking the share of a ResourceQuota that the application needs.
+//! Keeps the extra proxy pod that the operator adds to a cluster of sidecars (the member) from taking the share of a
+//! ResourceQuota that the application needs.
 //!
 //! A StatefulSet keeps retrying a rejected pod until the quota has room. In a full namespace, the member would take the
 //! room freed when an application pod stops, and that pod could never start again.
@@ -13,7 +14,7 @@ use super::build::CONTAINER;
 use super::pod_facts::has_condition;
 use super::quantity;
 
-/// Returns the reason why the member must not be created yet.
+/// Returns the reason why the operator's extra pod for a cluster of sidecars must not be created yet.
 pub(super) async fn obstacle(applier: &Applier<'_>) -> Result<Option<String>, ApplyError> {
     let Applier { client, identity, ours, .. } = *applier;
     if ours.member.is_some() {
@@ -34,8 +35,8 @@ pub(super) async fn obstacle(applier: &Applier<'_>) -> Result<Option<String>, Ap
     Ok(quotas.iter().find_map(|quota| shortage(quota, application.as_ref().and_then(|pod| pod.spec.as_ref()))))
 }
 
-/// The quota must have room for the member, and for the additional pod that a rolling update starts. How much the
-/// application needs is unknown while it does not run.
+/// The quota must have room for the operator's extra proxy pod, and for the additional pod that a rolling update of the
+/// application starts. How much the application needs is unknown while it does not run.
 fn shortage(quota: &ResourceQuota, application: Option<&PodSpec>) -> Option<String> {
     let spec = quota.spec.as_ref()?;
     let selected = spec.scope_selector.iter().flat_map(|selector| selector.match_expressions.iter().flatten());
@@ -65,7 +66,7 @@ enum Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// Returns `None` for a quota resource that the member does not consume.
+    /// Returns `None` for a quota resource that the operator's extra proxy pod does not consume.
     fn named(name: &'a str) -> Option<Self> {
         match name.split_once('.').unwrap_or(("requests", name)) {
             (_, "pods" | "count/pods") => Some(Self::Pods),
@@ -75,7 +76,8 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// The member has the resources of the sidecar, so that container counts twice.
+    /// Returns how much of this resource the operator's extra proxy pod and one more application pod need. The extra
+    /// pod has the same resources as the sidecar, so the sidecar's container counts twice.
     fn needed(self, application: &PodSpec) -> i128 {
         let amount = |container: &Container| {
             let resources = container.resources.as_ref()?;
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_member_leaves_room_for_one_more_pod_of_the_application() {
+    fn the_operators_member_pod_is_created_only_if_the_quota_has_room_for_one_more_application_pod() {
         for (resource, used, too_small, enough) in [
             ("pods", "3", "4", "5"),
             ("count/pods", "1", "1", "3"),
@@ -137,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quota_that_does_not_count_the_member_is_no_obstacle() {
+    fn a_quota_that_does_not_apply_to_the_operators_member_pod_does_not_block_it() {
         let priority = json!({"scopeName": "PriorityClass", "operator": "In", "values": ["high"]});
         for spec in [
             json!({"hard": {"services": "0", "requests.storage": "0", "requests.nvidia.com/gpu": "0"}}),

@@ -269,8 +269,8 @@ async fn fetch_and_validate(
 
 struct Workloads {
     main: AppliedWorkload,
-    /// The operator's member in a cluster of sidecars. The application does not depend on it, so the spec stays
-    /// accepted if the API server rejects the member.
+    /// The extra member that the operator runs to keep the cache of a cluster of sidecars. The application does not
+    /// depend on it, so the spec stays accepted if the API server rejects the member.
     member: Option<Result<StatefulSet, String>>,
 }
 
@@ -371,7 +371,7 @@ async fn write_status(
         "apiVersion": "bindproxy.io/v1alpha1",
         "kind": "BindProxy",
         "metadata": {"name": identity.name, "uid": bind_proxy.metadata.uid},
-        // `server_certificate` writes that field. A copy from the watch could undo its latest change.
+        // `server_certificate` writes `status.serverTLS`. A copy from the watch could undo its latest change.
         "status": BindProxyStatus { server_tls: None, ..status.clone() },
     });
     let options = PatchParams::apply(STATUS_FIELD_MANAGER).force();

@@ -24,7 +24,7 @@ pub async fn note_releases(client: &Client, validated: &ValidatedBindProxy, ours
             PodAnswer::Status(status) => Release::of_schema(status.config_schema),
             PodAnswer::NotAsked | PodAnswer::NoAnswer(_) => None,
         });
-        // A tag can move, so pods with the same image may run different releases, and the oldest one counts.
+        // An image tag can move, so pods with the same image may run different releases, and the oldest one counts.
         let Some(oldest) = releases.min() else { continue };
         if Release::noted_on(config_map) == Some(oldest) {
             continue;

@@ -15,14 +15,14 @@ pub struct Observation {
     pub pods: Vec<PodObservation>,
     /// The message of the StatefulSet's event `FailedCreate`, while a pod is missing.
     pub failed_create: Option<String>,
-    /// With `mode: Sidecar`, the operator's own member.
+    /// With `mode: Sidecar`, the extra cluster member that the operator runs to keep the sidecars' cache.
     pub member: Option<Member>,
 }
 
 #[derive(Clone, Debug)]
 pub enum Member {
     Applied(Box<Observation>),
-    /// The member's StatefulSet cannot be applied, for this reason.
+    /// The StatefulSet of the operator's extra cluster member cannot be applied, for this reason.
     Refused(String),
 }
 
@@ -92,8 +92,8 @@ pub struct PodObservation {
 }
 
 impl PodObservation {
-    /// Returns why the pod is kept unready, and how to fix it. A pod is also kept unready during its first health
-    /// checks, but that is not reported as a problem.
+    /// Returns why the proxy deliberately reports its pod as unready, and how to fix it. A pod is also unready during
+    /// its first health checks, but that is not reported as a problem.
     pub fn kept_unready(&self) -> Option<String> {
         let PodAnswer::Status(status) = &self.answer else { return None };
         if self.ready || !status.kept_unready || status.upstreams.iter().any(|upstream| upstream.up) {

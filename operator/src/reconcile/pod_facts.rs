@@ -1,4 +1,4 @@
-//! Reads single facts from a pod.
+//! Reads individual properties of a pod.
 
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 

@@ -6,7 +6,7 @@ use super::apply_error::ApplyError;
 use super::dereference::DereferenceError;
 use super::outcome::{Refusal, RefusalReason};
 
-/// Returns a refusal if a retry alone does not help.
+/// Converts an error from applying an object into a rejection of the spec, if a retry alone does not help.
 pub fn of_dereference(error: &DereferenceError) -> Option<Refusal> {
     let DereferenceError::Read { what, source } = error;
     match source {
@@ -17,7 +17,7 @@ pub fn of_dereference(error: &DereferenceError) -> Option<Refusal> {
     }
 }
 
-/// Returns a refusal if a retry alone does not help.
+/// Converts an error from applying an object into a rejection of the spec, if a retry alone does not help.
 pub fn of_apply(error: &ApplyError) -> Option<Refusal> {
     match error {
         ApplyError::Foreign { kind, name } => Some(Refusal {
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_permission_is_a_refusal_and_a_terminating_namespace_is_not() {
+    fn a_missing_permission_rejects_the_spec_but_a_terminating_namespace_does_not() {
         let refusal = of_apply(&secret_refused(Vec::new())).expect("a refusal");
         assert_eq!(refusal.reason, RefusalReason::PermissionDenied);
         let cause = StatusCause {

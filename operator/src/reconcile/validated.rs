@@ -43,7 +43,8 @@ pub struct ValidatedBindProxy {
     /// Parts of the spec that need a permission which the operator lacks. Their objects are left alone; everything else
     /// is applied.
     pub denied: Vec<Denied>,
-    /// Objects that the API server has refused, while the others were applied. Empty until then.
+    /// Objects that the API server has refused, while the others were applied. Empty until the objects have been
+    /// applied.
     pub refused: Vec<Refusal>,
 }
 

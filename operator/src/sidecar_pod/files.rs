@@ -30,7 +30,7 @@ impl Files {
         Self::of_volume(&volume)
     }
 
-    /// Returns the files of a reduced pod.
+    /// Returns the files of a pod that has been reduced to its sidecar.
     ///
     /// Kustomize renames a generated Secret in the workload, but not in the BindProxy. Such a Secret gets the name that
     /// it has in `wanted`, or else the pod could never match the spec.
@@ -54,7 +54,7 @@ impl Files {
         self.0.get(folder).is_some_and(|source| source.items.iter().any(|(_, name)| name == file))
     }
 
-    /// The first source is the configuration.
+    /// Skips the volume's first source, which is the configuration.
     fn of_volume(volume: &Volume) -> Self {
         let sources = volume.projected.iter().flat_map(|projected| projected.sources.iter().flatten());
         Self(sources.skip(1).filter_map(folder_and_source).collect())
@@ -86,7 +86,7 @@ fn folder_and_source(projection: &VolumeProjection) -> Option<(String, Source)> 
     Some((folder.to_owned(), Source { kind, name: name.clone(), items: items.collect() }))
 }
 
-/// `namePrefix` and `nameSuffix` add text on either side of `base`.
+/// Kustomize's `namePrefix` and `nameSuffix` add text on either side of `base`.
 fn is_generated_from(name: &str, base: &str) -> bool {
     let Some((stem, hash)) = name.rsplit_once('-') else { return false };
     stem.contains(base) && hash.len() == GENERATED_LENGTH && hash.chars().all(|one| GENERATED_ALPHABET.contains(one))

@@ -1,4 +1,4 @@
-//! Tells the user how to correct the sidecar of a reduced pod.
+//! Tells the user how to correct the sidecar of an application's pod.
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt as _;
@@ -60,7 +60,8 @@ fn blocks_its_stateful_set(pod: &Pod) -> bool {
 /// Returns `None` unless the sidecar comes from `kubectl bindproxy inject`.
 fn inject_arguments(pod: &Pod, bind_proxy: &str, published: &Sidecar) -> Option<String> {
     let options = pod.annotations().get(INJECT_ANNOTATION)?.split(' ').filter(|option| !option.is_empty());
-    // Anybody who creates a pod can write the annotation, and the user is told to run the result.
+    // Anybody who creates a pod can write the annotation with the `inject` options, and the user is told to run a
+    // command that contains them.
     if !options.clone().all(is_inject_option) {
         return None;
     }
@@ -70,7 +71,8 @@ fn inject_arguments(pod: &Pod, bind_proxy: &str, published: &Sidecar) -> Option<
     Some(std::iter::once(bind_proxy).chain(options).chain(account.as_deref()).collect::<Vec<_>>().join(" "))
 }
 
-/// Any other option, such as `--context`, could direct the command at another cluster.
+/// Returns true for an option of the `inject` command itself. Any other option, such as `--context`, could direct the
+/// command at another cluster.
 fn is_inject_option(option: &str) -> bool {
     match option.split_once('=') {
         Some(("--kind", kind)) => kind.chars().all(|it| it.is_ascii_lowercase()),

@@ -28,7 +28,7 @@ fn reduced(annotations: &Value, sidecars: &Value) -> Pod {
 }
 
 #[test]
-fn a_reduced_pod_keeps_only_the_sidecar_which_determines_its_readiness() {
+fn reducing_an_application_pod_keeps_only_the_sidecar_which_then_determines_its_readiness() {
     let sidecars = json!([{"name": "bindproxy", "env": [{"name": REVISION_VARIABLE, "value": "a1"}]}]);
     let pod = json!(reduced(&json!({"note": "private"}), &sidecars));
     assert!(!pod.to_string().contains("private"), "{pod}");
@@ -44,7 +44,7 @@ fn a_manually_added_sidecar_is_ignored() {
 }
 
 #[test]
-fn the_update_command_matches_the_injection_method_and_never_repeats_unsafe_options() {
+fn the_advised_sidecar_update_command_matches_the_injection_method_and_omits_unsafe_options() {
     let advice = |annotations| how_to_update(&reduced(&annotations, &json!([])), "wiki", &published());
     assert_eq!(advice(json!({})), "run `kubectl -n mail rollout restart deployment/wiki`");
     assert_eq!(
@@ -77,7 +77,7 @@ fn of_stateful_set(change: impl FnOnce(&mut Value)) -> Pod {
 }
 
 #[test]
-fn the_advice_for_an_unready_stateful_set_pod_is_to_delete_it_after_any_patch() {
+fn the_sidecar_update_advice_for_an_unready_stateful_set_pod_ends_with_deleting_the_pod() {
     let advice = |is_ready: &str, annotations: Value| {
         let pod = of_stateful_set(|pod| {
             pod["status"]["conditions"][0]["status"] = is_ready.into();
@@ -93,7 +93,7 @@ fn the_advice_for_an_unready_stateful_set_pod_is_to_delete_it_after_any_patch() 
 }
 
 #[test]
-fn with_pull_secrets_the_command_names_the_service_account() {
+fn the_advised_inject_command_names_the_service_account_if_the_sidecar_has_pull_secrets() {
     let pod = of_stateful_set(|pod| pod["metadata"]["annotations"] = json!({INJECT_ANNOTATION: ""}));
     let private = Sidecar { image_pull_secrets: vec![ObjectName { name: "registry".to_owned() }], ..published() };
     assert!(how_to_update(&pod, "wiki", &private).contains("inject wiki --service-account=db)"));

@@ -47,7 +47,7 @@ fn pods_let_openshift_assign_their_ids_and_can_read_their_secrets_with_any_id() 
 }
 
 #[test]
-fn pods_take_the_ids_that_a_policy_demands() {
+fn pods_use_the_user_and_group_ids_that_the_spec_sets() {
     let pod = &template(&case("pod"))["spec"];
     let ids = ["runAsUser", "runAsGroup", "fsGroup"].map(|id| &pod["securityContext"][id]);
     assert_eq!(ids, [1_000_680_000, 0, 1_000_680_000]);
@@ -60,7 +60,7 @@ fn pods_stay_off_windows_nodes() {
 }
 
 #[test]
-fn an_external_issuer_is_asked_for_the_listed_names_only() {
+fn an_external_cert_manager_issuer_is_asked_only_for_the_dns_names_in_the_spec() {
     let spec = &json!(case("server-tls-external-issuer").certificate)["spec"];
     let issuer = json!({"name": "corp-issuer", "kind": "AWSPCAClusterIssuer", "group": "awspca.cert-manager.io"});
     assert_eq!((&spec["issuerRef"], &spec["dnsNames"]), (&issuer, &json!(["ldap.corp.example"])));
@@ -76,7 +76,8 @@ fn a_directory_in_the_cluster_is_selected_by_labels_and_not_by_an_ip_block() {
     assert_eq!(rule["ports"], json!([{"port": 1636}, {"port": "ldaps", "protocol": "TCP"}]));
 }
 
-/// A strict mesh refuses callers that dial a pod's address, as all do that use the headless Service.
+/// A service mesh with strict mutual TLS refuses callers that connect to a pod's address, as all callers of the
+/// headless Service do.
 #[test]
 fn the_mesh_example_excludes_ports_dialed_by_pod_address_but_no_listener_port() {
     let objects = example("service-mesh");
@@ -94,7 +95,7 @@ fn the_mesh_example_excludes_ports_dialed_by_pod_address_but_no_listener_port() 
 
 /// Istio waits for the client's first bytes on a port without a protocol, but a mail server speaks first.
 #[test]
-fn a_mesh_need_not_guess_the_protocol_of_a_relay() {
+fn a_relay_port_declares_its_protocol_so_that_a_service_mesh_need_not_detect_it() {
     let service = json!(case("relays-only").client_service);
     let ports = items(&service["spec"]["ports"]);
     assert!(!ports.is_empty() && ports.iter().all(|port| port["appProtocol"] == "tcp"), "{ports:?}");
@@ -142,7 +143,8 @@ mod slow {
         health_with_servers(observed_generation, conditions, &[])
     }
 
-    /// The spec has two servers. `servers` has `healthyPods` and `reason` of those in the status.
+    /// The spec has two directory servers. `servers` has the `healthyPods` and `reason` of each server that the status
+    /// lists.
     fn health_with_servers(observed_generation: u32, conditions: &[&str], servers: &[(u32, &str)]) -> String {
         let servers: String =
             servers.iter().map(|(pods, reason)| format!("{{healthyPods = {pods}, reason = '{reason}'}}, ")).collect();
@@ -207,7 +209,7 @@ mod slow {
 
 /// By default Argo CD copies each object into one of its annotations, which together may have 256 KiB.
 #[test]
-fn argo_cd_can_apply_the_definition() {
+fn the_crd_is_small_enough_for_argo_cd_to_apply() {
     let bytes = json!(bindproxy_operator::crd::crd().unwrap()).to_string().len();
     assert!(bytes < 250 * 1024, "{bytes}");
 }

@@ -88,7 +88,7 @@ spec:
 ";
 
 #[test]
-fn a_foreign_object_with_one_of_our_names_is_reported() {
+fn an_unrelated_object_that_has_a_name_that_the_operator_needs_is_reported() {
     let bind_proxy = stored(MINIMAL);
     let mut references = all_there(&bind_proxy);
     references.foreign.push(Foreign { kind: "Service", name: "corp".to_owned(), owner: None });
@@ -120,7 +120,7 @@ fn a_missing_config_map_or_key_is_reported() {
 }
 
 #[test]
-fn when_down_is_rendered_in_the_configuration_and_does_not_require_health_checks() {
+fn the_when_down_option_is_rendered_in_the_configuration_and_does_not_require_health_checks() {
     use bindproxy_config::WhenDown;
 
     for (name, when_down) in [("Refuse", WhenDown::Refuse), ("Answer", WhenDown::Answer)] {
@@ -135,7 +135,7 @@ fn when_down_is_rendered_in_the_configuration_and_does_not_require_health_checks
 }
 
 #[test]
-fn elsewhere_is_omitted_from_the_configuration_if_it_is_empty() {
+fn the_elsewhere_option_is_omitted_from_the_configuration_if_it_is_empty() {
     let text = |places: &str| {
         let bind_proxy = stored(&format!("{MINIMAL}  directory: {{}}\n  elsewhere: {places}\n"));
         judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text
@@ -217,7 +217,7 @@ fn a_configuration_that_the_proxy_rejects_is_an_invalid_spec_and_names_the_spec_
 }
 
 #[test]
-fn only_options_that_pods_cannot_reload_change_the_restart_hash() {
+fn only_options_that_pods_cannot_reload_change_the_hash_that_triggers_a_restart() {
     let hashes = |change: &dyn Fn(&mut BindProxy)| {
         let mut bind_proxy = stored(MINIMAL);
         change(&mut bind_proxy);
@@ -245,7 +245,7 @@ fn every_search_cache_field_is_rendered_in_the_configuration() {
 }
 
 #[test]
-fn explicitly_stored_limits_change_the_configuration_hash_but_not_the_restart_hash() {
+fn setting_limits_explicitly_changes_the_configuration_hash_but_does_not_restart_pods() {
     let configuration =
         |bind_proxy: &BindProxy| judge(bind_proxy, &all_there(bind_proxy)).expect("usable").configuration;
     let mut bind_proxy = stored(MINIMAL);

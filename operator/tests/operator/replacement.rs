@@ -1,4 +1,4 @@
-//! The reference marks every field whose change replaces the pods.
+//! The reference page has a note on every field whose change replaces the pods.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,7 +16,7 @@ fn template(object: &Value) -> Option<PodTemplateSpec> {
     Some(build(&validated).ok()?.stateful_set.spec?.template)
 }
 
-/// Returns the path, the JSON pointer and another value for each number, text and switch.
+/// Returns the path, the JSON pointer and another value for each number, string and Boolean.
 fn changes(value: &Value, path: &str, pointer: &str) -> Vec<(String, String, Value)> {
     let other = match value {
         Value::Object(fields) => {
@@ -35,7 +35,7 @@ fn changes(value: &Value, path: &str, pointer: &str) -> Vec<(String, String, Val
 }
 
 #[test]
-fn a_field_that_changes_the_pod_template_is_marked() {
+fn the_reference_page_says_which_fields_replace_the_pods_when_changed() {
     let mut files: Vec<_> = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     let mut tried = BTreeSet::new();

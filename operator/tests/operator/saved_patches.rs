@@ -1,4 +1,4 @@
-//! The ConfigMaps that the operator restores for pods with a saved patch.
+//! The ConfigMaps that the operator restores for pods that come from a saved `kubectl bindproxy inject` patch.
 
 use std::fs;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ fn file(config_map: &ConfigMap) -> Value {
 }
 
 #[test]
-fn a_patch_for_the_same_spec_gets_the_same_config_map_under_its_own_name() {
+fn an_inject_patch_saved_for_the_current_spec_gets_the_current_config_map_under_the_saved_name() {
     let mut seen = 0;
     for entry in fs::read_dir(folder()).unwrap() {
         let text = fs::read_to_string(entry.unwrap().path()).unwrap();
@@ -68,7 +68,7 @@ fn a_restored_config_map_is_not_restored_again_and_receives_later_changes() {
 }
 
 #[test]
-fn only_names_of_the_operators_pattern_are_restored() {
+fn only_config_maps_whose_names_match_the_operators_pattern_are_restored() {
     let proxy = wiki("").unwrap();
     let wanted = published(&proxy).0;
     for name in [
@@ -96,7 +96,7 @@ fn at_most_ten_config_maps_are_restored_regardless_of_the_number_of_pods() {
 }
 
 #[test]
-fn an_image_of_the_first_release_gets_the_fields_that_it_knows() {
+fn a_config_map_restored_for_an_image_of_the_first_release_has_the_fields_that_it_supports() {
     let spec = "directory: {}, softLockout: {extraGuesses: 7}";
     for tag in ["0.9.0", "7139fc5", "mirrored"] {
         let ours = with_patch_of(&wiki(&format!("{spec}, image: {{tag: '{tag}'}}")).unwrap());

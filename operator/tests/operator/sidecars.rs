@@ -112,7 +112,7 @@ fn the_sidecar_delays_its_application_until_ready_and_is_selected_by_its_label()
 }
 
 #[test]
-fn only_a_change_that_needs_a_restart_gives_another_revision() {
+fn only_a_change_that_needs_a_restart_gives_the_sidecar_a_new_revision() {
     let revision = |more: &str| {
         let proxy = wiki(more).unwrap();
         let mut config_map = build_for_sidecars(&proxy).unwrap().config_map;
@@ -154,7 +154,7 @@ fn a_config_map_is_kept_while_mounted_or_recent_and_receives_compatible_changes(
 }
 
 #[test]
-fn a_sidecar_is_current_in_another_namespace_only_with_the_same_spec() {
+fn a_sidecar_copied_to_another_namespace_is_up_to_date_only_if_the_spec_there_is_the_same() {
     let original = published(&wiki("").unwrap()).1;
     assert!(!original.container.to_string().contains("mail"), "{}", original.container);
     let is_current_elsewhere = |more: &str| {
@@ -176,7 +176,7 @@ fn a_sidecar_is_current_in_another_namespace_only_with_the_same_spec() {
 }
 
 #[test]
-fn pod_placement_options_apply_to_the_member_and_do_not_change_the_sidecar() {
+fn pod_placement_options_apply_to_the_operators_member_pod_and_do_not_change_the_sidecar() {
     let proxy = wiki("pod: {labels: {team: a}, annotations: {mesh: b}, tolerations: [{operator: Exists}]}").unwrap();
     let template = &json!(member(&proxy, "config", &Ours::default()))["spec"]["template"];
     assert_eq!(
@@ -188,7 +188,7 @@ fn pod_placement_options_apply_to_the_member_and_do_not_change_the_sidecar() {
 }
 
 #[test]
-fn the_member_substitutes_a_generated_secret_only_for_the_secret_it_was_generated_from() {
+fn the_member_pod_uses_a_kustomize_generated_secret_only_in_place_of_its_original_secret() {
     let proxy =
         wiki("directory: {credentialsSecretRef: {name: ldap}}, cache: {keySecretRef: {name: ldap-key}}").unwrap();
     let own = json!(member(&proxy, "config", &Ours::default())).to_string();

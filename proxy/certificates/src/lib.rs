@@ -76,7 +76,8 @@ fn issue(purpose: &str, mut leaf: CertificateParams) -> Result<Issued, Certifica
     let ca_key = key()?;
     let mut ca = CertificateParams::default();
     (ca.not_before, ca.not_after) = (leaf.not_before, leaf.not_after);
-    // During a rotation, clients trust two CAs. Some try only the first one that has the issuer's name.
+    // Give each CA a unique name. During a rotation, clients trust two CAs, and some try only the first one that has
+    // the issuer's name.
     let unique: String = ca.key_identifier(&*ca_key).iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     ca.distinguished_name = subject(&format!("bindproxy {purpose} authority {unique}"));
     ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

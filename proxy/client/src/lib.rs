@@ -19,10 +19,11 @@ use tokio::time::timeout;
 /// sidecar's loopback interface, and often its user, but not its environment.
 pub const LOOPBACK_TOKEN_VARIABLE: &str = "BINDPROXY_LOOPBACK_TOKEN";
 
-/// The maximum length of a bypass, so that protection resumes even if the administrator forgets to end it.
+/// The maximum length of a bypass, during which the proxy forwards every bind, so that protection resumes even if the
+/// administrator forgets to end it.
 pub const MAX_BYPASS: Duration = Duration::from_secs(7 * 86_400);
 
-/// Long, because a flush waits for every member that can be reached.
+/// Long, because a cache flush waits for every member that can be reached.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 16 * 1024 * 1024;
 
@@ -38,7 +39,7 @@ pub enum Verb {
     /// List the sprayed passwords, and the accounts that use one of them.
     Sprays,
     Explain {
-        /// A login, a mail address, a part of a name, a bind name, or a short hash from the log.
+        /// A login, a mail address, a part of a name, a bind name, or a hashed name from the log.
         name: String,
     },
     /// Tell whether the answer to a search would be cached.
@@ -93,7 +94,7 @@ pub struct Answer {
     pub is_good: bool,
 }
 
-/// The messages continue a sentence that begins with the proxy's address.
+/// Why a request to the proxy failed. Each error message continues a sentence that begins with the proxy's address.
 #[derive(Debug, Error)]
 pub enum AskError {
     #[error("did not answer within {} s", ANSWER_TIMEOUT.as_secs())]
@@ -125,8 +126,9 @@ pub async fn ask(
     send(stream, request(host, token, route(verb), form)).await
 }
 
-/// Makes a proxy read its files. With `force`, it applies a change of its servers even if none of them answers. The answer
-/// is good if the files are active. The other arguments are those of [`ask`].
+/// Makes a proxy reload its configuration files. With `force`, it applies a change of its servers even if none of them
+/// answers. The answer's `is_good` is true if the new configuration is active. The other arguments are those of
+/// [`ask`].
 pub async fn reload(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     host: &str,
@@ -222,7 +224,8 @@ fn read(answer: &Response<Bytes>) -> Result<Answer, AskError> {
         let error = terminal::whole(error);
         return Err(match status {
             StatusCode::UNAUTHORIZED => AskError::NoToken(error),
-            // Only an unknown path is answered with the list of paths.
+            // The proxy lists its paths in a 404 response only if it does not know the requested path, which means that
+            // it is too old.
             StatusCode::NOT_FOUND if json.is_ok_and(|value| value.get("paths").is_some()) => AskError::TooOld,
             _ => AskError::Refused(error),
         });

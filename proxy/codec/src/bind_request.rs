@@ -7,10 +7,10 @@ use crate::element::{self, ElementError};
 use crate::frame::Peek;
 use crate::{oid, op};
 
-/// The reason to bypass the cache for a message.
+/// The reason why a message cannot be parsed as a bind, and so bypasses the cache.
 ///
-/// The directory may still understand it (a constructed string, a component of a later standard), so the proxy forwards
-/// it unchanged.
+/// The directory may still understand the message (a constructed string, a component of a later standard), so the proxy
+/// forwards it unchanged.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum BindError {
     #[error("not a BindRequest")]

@@ -3,7 +3,7 @@
 
 use crate::name::FoldedName;
 
-/// A distinguished name other than that of the root, folded.
+/// A distinguished name other than that of the root, in its normalized spelling.
 #[derive(Clone)]
 pub struct Dn(FoldedName);
 
@@ -19,7 +19,7 @@ impl Dn {
 
     /// Returns true if this is certainly `base` or an entry below it.
     pub fn is_within(&self, base: &Self) -> bool {
-        // A comma inside a value is folded to `\2c`.
+        // A comma inside a value is normalized to `\2c`.
         self.0.as_bytes().strip_suffix(base.0.as_bytes()).is_some_and(|rest| matches!(rest, [] | [.., b',']))
     }
 
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ambiguous_dn_spelling_is_neither_within_nor_apart_from_the_base() {
+    fn an_ambiguously_spelled_dn_counts_as_neither_inside_nor_outside_the_base() {
         let groups = Dn::parse("ou=all groups,dc=org").unwrap();
         for (name, within, apart) in [
             ("ou=all groups,dc=org", true, false),

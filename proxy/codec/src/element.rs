@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn active_directory_long_form_is_read() {
+    fn the_long_form_lengths_that_active_directory_sends_are_read() {
         let mut input = &[0x04, 0x84, 0, 0, 0, 2, 7, 8, 9][..];
         assert_eq!(take(&mut input).unwrap().body, &[7, 8]);
         assert_eq!(input, &[9]);
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_is_counted_without_recursion() {
+    fn nesting_depth_is_counted_without_recursion() {
         let mut nested = vec![0x05, 0x00];
         for _ in 0..10 {
             let mut outer = Vec::new();

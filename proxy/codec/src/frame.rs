@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn long_form_headers_fit_the_peek_window() {
+    fn a_header_with_long_form_lengths_fits_into_peek_max_octets() {
         let message = [0x30, 0x84, 0, 0, 0, 13, 2, 0x84, 0, 0, 0, 4, 0x7F, 0xFF, 0xFF, 0xFF, 0x42, 0, 0];
         let peeked = peek(&message[..PEEK_MAX_OCTETS], 100).unwrap().unwrap();
         assert_eq!(peeked.message_id, i32::MAX as u32);

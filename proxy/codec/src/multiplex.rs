@@ -34,7 +34,7 @@ pub struct Multiplexer<Client> {
     /// The unanswered requests with their message IDs on this connection, oldest first.
     requests: VecDeque<(u32, Request<Client>)>,
     last_id: u32,
-    /// False if no request is [`Request::Unwanted`].
+    /// False if no abandon is waiting to be sent, that is, if no request is [`Request::Unwanted`].
     has_unwanted: bool,
     expects_strays: bool,
     /// The large response that has partly arrived and is being streamed to its client.
@@ -47,8 +47,8 @@ enum Request<Client> {
     Of(Client, u32),
     /// The client has abandoned the request or disconnected, and no abandon has been sent to the directory yet.
     Unwanted,
-    /// The abandon has been sent. An abandon has no answer, so a ping follows it. The request counts as outstanding
-    /// until the answer to that ping shows that the directory has taken both from its queue.
+    /// The abandon has been sent. An abandon has no answer, so a minimal search (a ping) follows it. The request counts
+    /// as outstanding until the answer to that ping shows that the directory has taken both from its queue.
     Abandoned,
     Ping,
     /// A request of the proxy's own that ends what a client has left open at the directory, such as a paged search.
@@ -166,14 +166,15 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
         self.requests.push_back((id, Request::Of(client, peek.message_id)));
     }
 
-    /// Appends a request whose answer no client gets.
+    /// Appends a minimal search of the rootDSE, whose answer no client gets.
     pub fn ping(&mut self, out: &mut Vec<u8>) {
         let id = self.next_id();
         self.requests.push_back((id, Request::Ping));
         out.extend_from_slice(&build::base_search(id, "", &["1.1"], 0));
     }
 
-    /// Appends a request whose answer no client wants. It counts as an abandon until it is answered.
+    /// Appends a request whose answer no client wants. Until it is answered, `is_abandoning` returns true, as it does
+    /// for an abandoned request.
     pub fn clean_up(&mut self, request: &[u8], out: &mut Vec<u8>) {
         let Ok(Some(peek)) = frame::peek_tolerant(request, usize::MAX) else { return };
         let Some(rest) = request.get(peek.op_offset..peek.total) else { return };
@@ -210,9 +211,9 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
 
     /// Appends the abandons that are due to `out`. Call it before every write.
     ///
-    /// Abandons are sent in small batches, each followed by a ping, and the next batch waits for its answer. If a
-    /// client left with many open searches and all were abandoned at once, slapd's queue could overflow, and it would
-    /// close the connection of all other clients too.
+    /// Abandons are sent in small batches, each followed by a minimal search (a ping), and the next batch waits for the
+    /// ping's answer. If a client left with many open searches and all were abandoned at once, slapd's queue could
+    /// overflow, and it would close the connection of all other clients too.
     pub fn send_abandons(&mut self, out: &mut Vec<u8>) {
         if !self.has_unwanted || self.requests.iter().any(|(_, request)| *request == Request::Ping) {
             return;
@@ -296,7 +297,8 @@ impl<Client: Clone + PartialEq> Multiplexer<Client> {
 
     fn next_id(&mut self) -> u32 {
         self.last_id = self.last_id % LAST_ID + 1;
-        // The requests are in the order of their IDs, so only the oldest can still have this one.
+        // The requests are in the order of their IDs, so only the oldest can still be using the new ID after a
+        // wraparound.
         if self.requests.front().is_some_and(|(id, _)| *id == self.last_id) {
             self.requests.rotate_left(1);
             return self.next_id();

@@ -83,7 +83,8 @@ impl FoldedName {
     }
 }
 
-/// Returns true for a DN of which only the case has to be folded, as in `uid=j.doe,ou=people`. Every cached search has two.
+/// Returns true for a DN of which only the case has to be normalized, as in `uid=j.doe,ou=people`. This fast path
+/// matters because every cached search has two DNs: its base and its bind name.
 fn is_plain(name: &[u8]) -> bool {
     let is_usual = |octet: u8| octet.is_ascii_alphanumeric() | matches!(octet, b'=' | b',' | b'-' | b'.' | b'_' | b'@');
     let has_type = |rdn: &[u8]| {
@@ -266,7 +267,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_fast_path_for_plain_names_gives_the_same_result() {
+    fn the_fast_path_for_plain_dns_normalizes_them_like_the_general_path() {
         const OCTETS: &[u8; 8] = b"A1=,. +#";
         let mut plain = 0;
         for number in 0..1 << 18 {

@@ -20,7 +20,7 @@ pub struct Shape(Vec<u8>);
 
 impl Shape {
     pub fn parse(text: &str) -> Result<Self, FilterError> {
-        // Encoding cannot fail, and an empty shape would match nothing.
+        // Encoding cannot fail, and an empty pattern would match nothing.
         Ok(Self(rasn::ber::encode(&Filter::parse_pattern(text)?.into_inner()).unwrap_or_default()))
     }
 
@@ -28,12 +28,12 @@ impl Shape {
         self.pattern().is_some_and(|pattern| matches(pattern, filter))
     }
 
-    /// Returns true if every filter of the other shape has this shape too.
+    /// Returns true if every filter that matches the other pattern matches this pattern too.
     pub fn includes(&self, other: &Self) -> bool {
         other.pattern().is_some_and(|other| self.matches(other))
     }
 
-    /// See [`may_test`].
+    /// Applies [`may_test`] to this pattern: returns true if it may test an attribute that satisfies `is_wanted`.
     pub fn may_test(&self, is_wanted: fn(&[u8]) -> bool) -> bool {
         self.pattern().is_some_and(|pattern| may_test(pattern, is_wanted))
     }
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_may_differ_only_where_the_shape_has_an_asterisk() {
+    fn a_filter_may_differ_from_its_pattern_only_in_values_where_the_pattern_has_an_asterisk() {
         let groups = "(&(objectClass=posixGroup)(memberUid=*))";
         for (shape, filter, expected) in [
             (groups, "(&(MEMBERUID=a-name-that-is-long)(objectclass=POSIXGROUP))", true),

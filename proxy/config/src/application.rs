@@ -1,4 +1,4 @@
-//! `applications`: listeners whose clients count as one source.
+//! `applications`: listeners whose clients count as one source of binds, instead of one for each address.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -44,7 +44,8 @@ impl fmt::Display for ConfigHash {
     }
 }
 
-/// Without these, the hash of an unchanged file would differ from the one that pods of 0.9.0 report.
+/// Fills in the computed defaults of `upstreamPolicy.sharing` and `limits.maxMessageBytes`. Without them, the hash of
+/// an unchanged file would differ from the one that pods of 0.9.0 report.
 fn with_current_defaults(config: &Config) -> Config {
     let mut config = config.clone();
     let policy = &mut config.upstream_policy;

@@ -10,10 +10,10 @@ use super::limit::MAX_PATH_BYTES;
 use super::problem::{Problem, below};
 use super::tree::{Node, element, field};
 
-/// The fields of one file, or of a text that is not in a file.
+/// The fields of one configuration file, or of a configuration that was given as a string.
 #[derive(Clone, Debug)]
 pub(crate) struct Layer {
-    /// The file as the user wrote it; `None` for a text.
+    /// The file's path as the user wrote it; `None` for a configuration that was given as a string.
     pub(crate) file: Option<PathBuf>,
     /// The absolute path of the folder where relative paths start.
     pub(crate) folder: PathBuf,
@@ -25,7 +25,7 @@ pub(crate) struct Layer {
 pub struct Layers(pub(crate) Vec<Layer>);
 
 impl Layers {
-    /// Returns the files as the user wrote them.
+    /// Returns the paths of the files as the user wrote them.
     pub fn files(&self) -> Vec<PathBuf> {
         self.0.iter().filter_map(|layer| layer.file.clone()).collect()
     }
@@ -105,7 +105,7 @@ impl Layers {
     }
 }
 
-/// The layers that decide a field.
+/// The configuration files that determine the value of a field.
 struct Origin<'a> {
     /// The layers that set the field; a mapping can have several. If no layer has the field, the layers of its nearest
     /// parent.

@@ -173,7 +173,7 @@ const YEAR: u32 = 366 * DAY;
 /// A whole number of seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-// `range` has no effect on a field whose schema is a reference.
+// The schema is inlined, because `#[schemars(range)]` has no effect on a field whose schema is a reference.
 #[schemars(inline)]
 pub struct Seconds(pub u32);
 

@@ -18,8 +18,8 @@ const MAX_VALUES: usize = 500_000;
 const MAX_EXPANDED_BYTES: usize = 64 << 20;
 /// The maximum number of fields in one mapping. No real section has a tenth as many.
 pub(super) const MAX_FIELDS: usize = 1_000;
-/// The maximum number of listeners, and of verdict rules. Each item is compared with all earlier ones, so the time
-/// grows quadratically.
+/// The maximum number of listeners, and of rules in `cache.verdicts`. Each item is compared with all earlier ones, so
+/// the time grows quadratically.
 pub(super) const MAX_COMPARED_ITEMS: usize = 10_000;
 pub(super) const MAX_NAME_BYTES: usize = 200;
 /// Longer than the path of any known field. A longer path can only be below a field that is reported as unknown.
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_counted_as_the_parser_counts_them() {
+    fn the_limit_check_counts_values_as_the_yaml_parser_does() {
         for text in [
             "a: [1, 2]",
             "a: &x 1\nb: *x",

@@ -27,7 +27,7 @@ pub(super) fn one_of(choices: &[&str]) -> String {
 
 /// What the schema allows in one section.
 pub(super) struct Fields<'s> {
-    /// The fields that are a choice, with their choices.
+    /// The enum fields, each with its allowed values.
     pub(super) choices: Vec<(&'s str, Vec<&'s str>)>,
     pub(super) names: Vec<&'s str>,
     pub(super) may_be_empty: bool,
@@ -133,7 +133,7 @@ pub(super) fn switch(section: &str, name: &str, value: &Node, fields: &Fields<'_
     Some(format!("set `mode` to {} instead", one_of(modes)))
 }
 
-/// Explains a value that should be a string. `name` is the field's name, or `None` for a list item.
+/// Explains a value that should be a mapping of fields. `name` is the field's name, or `None` for a list item.
 pub(super) fn not_fields(name: Option<&str>, fields: &Fields<'_>, node: &Node) -> Explained {
     let chosen = |text: &str| {
         fields.choices.iter().find_map(|(field, choices)| {
@@ -221,7 +221,7 @@ fn may_be_echoed(text: &str) -> bool {
     text.len() <= MAX_ECHOED_BYTES && !text.contains(char::is_control)
 }
 
-/// Explains a value that should be a string. `name` is the field's name, or `None` for a list item.
+/// Explains a value that should be a mapping of fields. `name` is the field's name, or `None` for a list item.
 pub(super) fn not_a_text(name: Option<&str>, node: &Node) -> Explained {
     let remedy = match node {
         Node::Integer(number) if name == Some("mode") => {
@@ -240,8 +240,8 @@ pub(super) fn not_a_text(name: Option<&str>, node: &Node) -> Explained {
     (format!("expected a string, found {}", node.describe()), remedy)
 }
 
-/// Returns the mode of a socket that a number stands for. Kubernetes and JSON write 0660 as 432, and people as 660. The
-/// owner can read and write every useful mode, so the two ranges do not overlap.
+/// Returns the mode of a socket that a number stands for. Kubernetes and JSON write 0660 as 432, and people as 660.
+/// Every useful mode lets the file's owner read and write, so the two ranges do not overlap.
 fn file_mode(number: i128) -> String {
     match number {
         0o600..=0o777 => format!("0{number:o}"),

@@ -78,7 +78,8 @@ impl Range {
 }
 
 /// A numeric field with a value that its type cannot hold, such as `15m` or `-1`. The range may depend on other fields,
-/// as that of `reservedForBinds` does on `maxConnections`. So the message is written only after the rules have run.
+/// as that of `reservedForBinds` does on `maxConnections`. So the message is written only after the validation rules
+/// have run.
 #[derive(Debug)]
 pub(crate) struct WrongNumber {
     pub(crate) path: String,

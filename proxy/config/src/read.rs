@@ -1,4 +1,4 @@
-//! Reads the configuration files and parses each into a layer.
+//! Reads the configuration files and parses each into a layer, which overrides the files before it.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -117,7 +117,7 @@ fn paragraph(page: &mut String, lines: &str) {
     }
 }
 
-/// Returns the type, the default, and the marks of an option.
+/// Returns the type, the default, and notes such as "Required" for an option.
 fn summary(key: &str, field: &Value, is_required: bool) -> String {
     let mut text = format!("{}.", kind(resolved(field)));
     // The default of a mapping is left out, since its own options show it.
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_common_option_exists() {
+    fn every_option_that_the_reference_lists_first_as_common_exists() {
         let page = reference_text().replace("[]\n", "\n");
         for key in COMMON {
             assert!(page.contains(&format!("## {key}\n")), "{key}");

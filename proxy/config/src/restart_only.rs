@@ -34,7 +34,8 @@ type IsSame = fn(&RestartOnly<'_>, &RestartOnly<'_>) -> bool;
 /// The path that represents adding or removing the whole `cluster` section.
 const WHOLE_CLUSTER: &str = "cluster";
 
-/// Both the refusal of a reload and the marks in the reference come from this list.
+/// The fields that need a restart. This list decides both which reloads are rejected and which options the reference
+/// page marks as needing a restart.
 const FIELDS: [(&str, IsSame); 8] = [
     ("listeners", |one, other| one.listeners == other.listeners),
     ("admin.address", |one, other| one.admin_address == other.admin_address),
@@ -96,7 +97,7 @@ impl<'a> RestartOnly<'a> {
 }
 
 impl<'a> Membership<'a> {
-    /// The other fields of the block (certificates and `coordination`) can change while the members are connected.
+    /// The other fields of `cluster` (certificates and `coordination`) can change while the members are connected.
     fn of(cluster: &'a Cluster) -> Self {
         let Cluster {
             name,

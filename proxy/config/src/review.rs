@@ -108,7 +108,7 @@ impl<'a> Read<'a> {
         problems.extend(shape_problems);
         let listeners = value["listeners"].clone();
         let written = serde_json::from_value(value).map_err(|error| {
-            // The shape check should catch every type error. If it misses one, serde's message is shown.
+            // The check against the schema should catch every type error. If it misses one, serde's message is shown.
             problems.push(Problem::new("", error.to_string(), "correct that field"));
             Problems(std::mem::take(&mut problems))
         })?;
@@ -134,7 +134,7 @@ impl<'a> Read<'a> {
         fields.collect()
     }
 
-    /// Returns the result of `check`, unless `check` or the shape check found a problem.
+    /// Returns the result of `check`, unless `check` or the check against the schema found a problem.
     fn run_checks<T>(
         mut self,
         check: impl FnOnce(&mut Report) -> T,

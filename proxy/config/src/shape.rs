@@ -21,7 +21,7 @@ pub(crate) struct Shaped {
     /// Deserialises as [`Config`].
     pub(crate) value: Value,
     pub(crate) problems: Vec<Problem>,
-    /// Numeric fields with a wrong value. Their messages are written after the rules have run.
+    /// Numeric fields with a wrong value. Their messages are written after the validation rules have run.
     pub(crate) numbers: Vec<WrongNumber>,
     /// Fields whose value in `value` is not the one in the file.
     pub(crate) unreadable: Vec<String>,
@@ -113,7 +113,7 @@ impl<'s> Walker<'s> {
                 ),
             },
             (Kind::Integer(range), Node::Integer(number)) if let Some(number) = range.representable(*number) => {
-                // A number outside its range stays, because the rules compare it with others.
+                // A number outside its range stays, because the validation rules compare it with other fields.
                 self.problems.extend(range.problem(path, number));
                 Some(number.into())
             }

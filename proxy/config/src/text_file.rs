@@ -33,8 +33,8 @@ pub fn decode_lossy(contents: &[u8]) -> Result<Zeroizing<String>, NotText> {
     if encoding == UTF_8 {
         return decode(Zeroizing::new(text.into_owned()).as_bytes());
     }
-    // If an ASCII PEM section was appended to a UTF-16 file, its dashes decode to this character, and the section would
-    // be silently lost.
+    // If an ASCII PEM section was appended to a UTF-16 file, its dashes decode to U+2D2D, and the section would be
+    // silently lost.
     let text = decode(contents)?;
     text.lines().position(|line| line.contains('\u{2d2d}')).map_or(Ok(()), |index| Err(NotText { line: index + 1 }))?;
     Ok(text)

@@ -11,8 +11,8 @@
 //! * A *read* fetches the state of an account from the directory, and a *change* is a change of its password.
 //! * A *verdict* is the directory's answer to a bind.
 //! * A *lease* is the right to send one name and password to the directory, while identical binds wait for the answer.
-//! * A *flush* is an administrator's request to clear cached failures. It is one cause of a *purge*, which voids the
-//!   earlier failures of a name.
+//! * A *flush* is an administrator's request to clear cached failures. It is one cause of a *purge*, which invalidates
+//!   the earlier failures of a name.
 
 pub mod account;
 pub mod cluster;

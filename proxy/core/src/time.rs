@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The largest difference between two clocks at which the order of their facts can still be trusted: 5 s.
+/// The largest difference between two clocks at which the order of their recorded events can still be trusted: 5 s.
 pub(crate) const MAX_CLOCK_JUMP: Duration = Duration::from_secs(5);
 
 macro_rules! tick {
@@ -38,7 +38,8 @@ macro_rules! tick {
 tick! {
     /// A point in cluster time, in milliseconds: members can compare it, and it jumps when a member adopts the others' time.
     ///
-    /// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen a refusal.
+    /// Members send each other remaining TTLs instead of points in time, so that a skewed clock cannot lengthen the
+    /// time for which a password is rejected.
     #[derive(serde::Serialize, serde::Deserialize)]
     Tick
 }

@@ -61,8 +61,8 @@ impl Directory {
         Answer { messages: vec![message::message(peek.message_id, &operation, &controls)], then }
     }
 
-    /// Logs a request that the script answers. `code` is the scripted result. A failure does not count towards a
-    /// lock.
+    /// Logs a request that the test's misbehavior script answers. `code` is the scripted result. A failure does not
+    /// count towards a lock.
     pub fn log_unprocessed(
         &mut self,
         session: &mut SessionState,

@@ -1,4 +1,4 @@
-//! Serves one client connection, with the misbehaviour that the script asks for.
+//! Serves one client connection, with the misbehaviour that the test's script asks for.
 
 use std::collections::HashMap;
 use std::future::pending;

@@ -2,7 +2,7 @@
 
 use tokio::sync::watch;
 
-/// Keeps back the answers of [`crate::Behaviour::Hold`]. Clones are the same hold.
+/// A gate that delays the answers of [`crate::Behaviour::Hold`] until a test releases them. Clones share the same gate.
 #[derive(Clone, Debug, Default)]
 pub struct Hold(watch::Sender<State>);
 
@@ -13,7 +13,8 @@ struct State {
 }
 
 impl Hold {
-    /// Returns the number of requests that have reached this hold, including the abandoned and the released ones.
+    /// Returns the number of requests whose answers this hold has delayed, including the abandoned and the released
+    /// ones.
     pub fn requests(&self) -> usize {
         self.0.borrow().requests
     }
@@ -23,7 +24,7 @@ impl Hold {
         self.0.send_modify(|state| state.released = true);
     }
 
-    /// Counts a request, and returns a future that ends with the release.
+    /// Counts a request, and returns a future that completes when the test releases the delayed answers.
     pub(crate) fn enter(self) -> impl Future<Output = ()> + Send + 'static {
         self.0.send_modify(|state| state.requests += 1);
         async move {

@@ -44,7 +44,7 @@ pub struct BindRecord {
     pub password: PasswordKind,
     /// The request had the password policy control.
     pub asked_password_policy: bool,
-    /// The result code, or `None` if the script did not let the directory process the bind.
+    /// The result code, or `None` if a scripted misbehavior did not let the directory process the bind.
     pub code: Option<u32>,
 }
 

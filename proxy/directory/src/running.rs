@@ -49,7 +49,7 @@ impl RunningDirectory {
         hold
     }
 
-    /// Returns the locked directory. It answers no requests until the guard is dropped.
+    /// Locks the directory's mutex and returns the guard. The directory answers no requests until the guard is dropped.
     pub fn directory(&self) -> impl std::ops::DerefMut<Target = Directory> + '_ {
         let guard: MutexGuard<'_, Directory> = self.shared.directory.lock();
         guard

@@ -34,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) script: Mutex<Script>,
     pub(crate) script_changed: watch::Sender<()>,
     pub(crate) tls: Option<Arc<rustls::ServerConfig>>,
-    /// The directory's time counts from here.
+    /// The start of the embedded directory, from which its own clock counts.
     started: Instant,
     advanced_ms: AtomicU64,
 }

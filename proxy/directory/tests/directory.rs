@@ -112,7 +112,7 @@ async fn an_unknown_critical_control_is_refused_and_the_password_policy_control_
 }
 
 #[tokio::test]
-async fn each_flavour_reports_a_lockout_in_its_own_format() {
+async fn each_imitated_directory_product_reports_a_lockout_in_its_own_format() {
     let cases = [
         (Flavour::OpenLdap, 49, ""),
         (Flavour::DirectoryServer389, 19, "Exceed password retry limit"),
@@ -131,7 +131,7 @@ async fn each_flavour_reports_a_lockout_in_its_own_format() {
 }
 
 #[tokio::test]
-async fn expired_and_must_change_accounts_follow_slapd() {
+async fn expired_and_must_change_passwords_are_handled_as_in_slapd() {
     let directory = start().await;
     directory.set_state(ALICE, AccountState::Expired);
     directory.set_state(BOB, AccountState::MustChange);
@@ -245,7 +245,7 @@ async fn malformed_input_ends_the_connection_with_a_notice_of_disconnection() {
 }
 
 #[tokio::test]
-async fn a_script_selects_binds_by_name_and_password() {
+async fn a_misbehavior_script_selects_binds_by_name_and_password() {
     let directory = Directory::start(Options { results_from_passwords: true, ..Options::default() }).await.unwrap();
     directory.script(|script| {
         script.when(
@@ -301,7 +301,7 @@ async fn a_script_can_delay_reorder_or_omit_answers() {
 }
 
 #[tokio::test]
-async fn a_held_answer_waits_for_its_release() {
+async fn an_answer_that_a_test_holds_is_sent_only_after_the_test_releases_it() {
     let directory = start().await;
     let hold = directory.hold(Match::bind().named(BOB));
     let mut client = Client::connect(directory.addr()).await.unwrap();
@@ -425,7 +425,7 @@ async fn generated_entries_can_be_many_huge_or_endless_until_abandoned() {
 }
 
 #[tokio::test]
-async fn unix_sockets_serve_the_same_directory() {
+async fn the_directory_serves_the_same_entries_over_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("ldapi");
     let directory = Directory::start(Options { socket: Some(path.clone()), ..Options::default() }).await.unwrap();

@@ -81,7 +81,7 @@ pub fn frame(data: &[u8]) {
             parsed => assert_eq!(parsed, whole, "after {end} octets"),
         }
     }
-    // Must return without a panic.
+    // This call only has to return without a panic.
     let _ = element::check_depth(data, MAX_DEPTH);
     let Some((frame, peek)) = message(data) else { return };
     assert!(peek.op_offset < peek.total && frame[peek.op_offset] == peek.op);
@@ -271,7 +271,7 @@ pub fn search(data: &[u8]) {
         assert!(Entry::parse(frame).is_none_or(|entry| entry.values("userPassword").is_empty()));
     }
     let Ok(ours) = SearchRequest::parse(frame, &peek) else { return };
-    // Must return without a panic.
+    // This call only has to return without a panic.
     let _ = Shape::parse("(&(cn=*)(!(sn>=a))(|(member:1.2:=*)))").map(|shape| shape.matches(ours.filter));
     let _ = (shape::may_test(ours.filter, may_be_secret), ours.attributes().count());
     if let Some(ProtocolOp::SearchRequest(theirs)) = decode_with_rasn(frame).map(|message| message.protocol_op) {
@@ -397,7 +397,8 @@ pub fn cluster_frame(data: &[u8]) {
     assert_eq!(wire::decode(&out[wire::LENGTH_FIELD_BYTES..]), Ok(message));
 }
 
-/// The body of a list of introductions: decoding must never fail, because an error would close the connection.
+/// Fuzzes the body of the message in which a cluster member introduces other members. Decoding must never fail, because
+/// an error would close the connection.
 pub fn introductions(data: &[u8]) {
     let mut frame = [&[0x9A, 0], data].concat();
     frame.truncate(wire::MAX_FRAME_BYTES);

@@ -7,8 +7,8 @@ const KEY: &[u8; 32] = &[7; 32];
 const NOW: Tick = Tick(1_800_000_000_000);
 
 /// The input is used twice. As a file it must be refused, because the fuzzer does not have the key. As the plain text
-/// of a file, whatever can be parsed must survive sealing and opening, and the sealed file must be refused once it is
-/// truncated or a bit is flipped.
+/// of a file, whatever can be parsed must survive encryption and decryption, and the encrypted file must be refused
+/// once it is truncated or a bit is flipped.
 pub fn state_file(data: &[u8]) {
     assert!(open(data, &[KEY], NOW).is_err());
     assert!(open(&[b"bindproxy state 1\n", data].concat(), &[KEY], NOW).is_err());

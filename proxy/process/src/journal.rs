@@ -7,15 +7,15 @@ use tracing::Level;
 
 use crate::environment;
 
-/// Returns true if stderr leads to the journal. The variable alone does not tell, because a child whose stderr is a
-/// pipe inherits it too (systemd.exec(5)).
+/// Returns true if stderr leads to the journal. The variable `JOURNAL_STREAM` alone does not tell, because a child
+/// whose stderr is a pipe inherits it too (systemd.exec(5)).
 pub(crate) fn is_stderr() -> bool {
     let Some(journal) = environment::value("JOURNAL_STREAM") else { return false };
     let Ok(stderr) = rustix::fs::fstat(io::stderr()) else { return false };
     journal == *format!("{}:{}", stderr.st_dev, stderr.st_ino)
 }
 
-/// Returns the beginning of a line, which the journal removes (sd-daemon(3)).
+/// Returns the priority prefix of a line, which the journal removes (sd-daemon(3)).
 pub(crate) fn prefix(level: Level) -> &'static str {
     match level {
         Level::ERROR => "<3>",

@@ -1,4 +1,4 @@
-//! Writes the filter of a search as text (RFC 4515), without the values that may be secret. Pure.
+//! Writes the filter of a search as text (RFC 4515), without the values that may be secret. Does no I/O.
 
 use super::text::Text;
 use crate::codec::attribute::may_be_secret;
@@ -33,7 +33,7 @@ pub(super) fn text_of(filter: Element<'_>) -> String {
     text.finish()
 }
 
-/// Each level adds two characters, so the limit of the text also limits the recursion.
+/// Each level of nesting adds two characters, so the length limit of the text also limits the recursion.
 fn write(text: &mut Text, filter: Element<'_>) {
     text.push("(");
     match filter.tag {
@@ -108,7 +108,8 @@ fn write_attribute<'a>(text: &mut Text, operator: &str, filter: Element<'a>) -> 
 
 fn write_extensible(text: &mut Text, filter: Element<'_>) {
     let part = |tag| element::each(filter.body).take(4).find(|part| part.tag == tag).map(|part| part.body);
-    // Without an attribute, the directory compares the value with all of them, also with the password.
+    // An extensible match without an attribute makes the directory compare the value with all attributes, including the
+    // password.
     let attribute = part(MATCH_TYPE).unwrap_or_default();
     write_escaped(text, attribute);
     if part(DN_ATTRIBUTES).is_some_and(|flag| flag != [0]) {
@@ -126,8 +127,9 @@ fn write_extensible(text: &mut Text, filter: Element<'_>) {
     }
 }
 
-/// Also masks the value of any attribute description that is not a plain name. `userPassword ` with a space and
-/// `OID.2.5.4.35` come with a real password, whether or not the directory understands them.
+/// Returns true if the attribute's value must be hidden. That includes any attribute description that is not a plain
+/// name: `userPassword ` with a space and `OID.2.5.4.35` come with a real password, whether or not the directory
+/// understands them.
 fn is_masked(attribute: &[u8]) -> bool {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b';');
     may_be_secret(attribute) || !attribute.iter().all(is_plain)
@@ -157,7 +159,7 @@ mod tests {
         text_of(element::take(&mut &*filter).unwrap())
     }
 
-    /// Returns a filter with every choice that has a value.
+    /// Returns a filter that uses every filter type that has a value.
     fn every_comparison(attribute: &str, value: &str) -> Vec<u8> {
         let name = string(4, attribute);
         let simple = [EQUAL, AT_LEAST, AT_MOST, APPROXIMATE].map(|tag| tagged(tag, &[&name, &string(4, value)]));

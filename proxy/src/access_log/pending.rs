@@ -8,7 +8,7 @@ use super::queue::Queues;
 use super::record::{AccessRecord, Connection, Ending, Identity, Request};
 use crate::clock::{Clock, Precise};
 
-/// One worker's end of the queues.
+/// The handle through which one worker thread adds records to the access log's queues.
 pub struct Recorder {
     queues: Arc<Queues>,
     worker: usize,
@@ -21,7 +21,7 @@ pub struct Recorder {
 pub struct Pending {
     recorder: Rc<Recorder>,
     began: Precise,
-    /// `None` once it is queued or discarded.
+    /// `None` once the record is queued or discarded.
     record: Option<AccessRecord>,
 }
 

@@ -26,7 +26,7 @@ pub struct AccessRecord {
 /// The connection of a client.
 #[derive(Clone, Debug)]
 pub struct Connection {
-    /// Random, so that the connections of all members and restarts differ.
+    /// The connection's ID. It is random, so that it is unique across members and restarts.
     pub id: String,
     /// `None` for a unix socket.
     pub address: Option<IpAddr>,
@@ -42,7 +42,7 @@ pub enum Identity {
     Anonymous,
     /// The name of a simple bind, as the client sent it.
     Named(String),
-    /// Only the directory knows the name.
+    /// A SASL login, whose name only the directory knows.
     Sasl {
         mechanism: String,
     },
@@ -50,7 +50,7 @@ pub enum Identity {
     Unknown,
 }
 
-/// A DN is `None` if the proxy cannot tell it.
+/// A client's request, as the access log shows it. A DN is `None` if the proxy cannot determine it.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Request {
     /// `unproven_name` is a name without a password, which logs nobody in (RFC 4513 section 5.1.2).

@@ -1,4 +1,4 @@
-//! Reads from a request what the access log shows of it: names, but no password, written value or control. Pure.
+//! Reads from a request what the access log shows of it: names, but no password, written value or control. Does no I/O.
 //!
 //! Tags are not checked where the position tells the meaning. slapd does not check them either, so a client could
 //! otherwise hide the target of a write behind an unusual tag.
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_password_distinguishes_a_change_from_a_reset_only_if_the_names_do_not() {
+    fn a_supplied_old_password_distinguishes_a_change_from_a_reset_only_if_names_cannot_be_compared() {
         let (replace, exchange) = (&[(2, "unicodePwd")][..], &[(1, "unicodePwd"), (0, "unicodePwd")][..]);
         for (by, changes, kind) in [
             (named(b"UID=Alice, dc=corp"), replace, WriteKind::PasswordChange),

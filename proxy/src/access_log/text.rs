@@ -1,4 +1,4 @@
-//! Turns the bytes of a client into text of a limited length. Pure.
+//! Turns the bytes of a client into text of a limited length. Does no I/O.
 
 use std::fmt::Write as _;
 
@@ -30,7 +30,7 @@ impl Text {
         self.is_cut
     }
 
-    /// Appends all of `part`, or ends the text.
+    /// Appends all of `part` or, if it does not fit, ends the text as truncated.
     pub(super) fn push(&mut self, part: &str) {
         if self.has_room_for(part.len()) {
             self.text.push_str(part);
@@ -40,9 +40,10 @@ impl Text {
     /// Appends the bytes of a client. Invalid UTF-8, control characters and those for which `is_special` is true are
     /// written like `\0a`, which means the same byte in a DN (RFC 4514) and in a filter (RFC 4515).
     pub(super) fn push_escaped(&mut self, bytes: &[u8], is_special: impl Fn(u8) -> bool) {
-        // A value may have megabytes. This many bytes reach the limit, even if their last character is incomplete.
+        // A value may have megabytes, so only its start is processed. That is still enough to reach the length limit,
+        // even if the last character is incomplete.
         let bytes = &bytes[..bytes.len().min(self.max_bytes + 4)];
-        // Without an early exit, so that the compiler checks many bytes at once.
+        // The loop has no early exit, so that the compiler can check many bytes at once.
         let is_plain =
             bytes.iter().fold(true, |is_plain, &byte| is_plain & matches!(byte, b' '..=b'~') & !is_special(byte));
         if is_plain

@@ -18,7 +18,7 @@ use crate::spent_tokens::Token;
 /// Who has asked for a flush or a bypass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requester {
-    /// `None` unless they have signed in to the status page.
+    /// The requester's login. `None` unless the requester has signed in to the status page.
     pub login: Option<String>,
     pub address: IpAddr,
 }
@@ -26,7 +26,7 @@ pub struct Requester {
 /// Provides the answers of the API. The methods run on the control thread and must not block. Those that concern the
 /// whole cluster ask the other members, with a time limit.
 pub trait AdminApi: Send + Sync {
-    /// Returns the status without asking the other members, so their modes are unknown.
+    /// Returns the status without asking the other members, so it is unknown whether they are in shadow mode.
     fn status(&self) -> StatusReport;
     /// Returns the status with the mode of each member.
     fn status_with_modes(&self) -> Awaited<'_, StatusReport> {
@@ -51,7 +51,8 @@ pub trait AdminApi: Send + Sync {
     fn bypass(&self, length: Duration, expected: Vec<String>, by: Requester) -> Awaited<'_, ChangeReport>;
     /// Makes every member stop expecting the member with this name, or expect it again.
     fn remove_member(&self, name: String, is_removed: bool) -> Awaited<'_, Result<ChangeReport, RemovalError>>;
-    /// Tells the other members that a token of the status page is spent. Returns true if all have confirmed it.
+    /// Tells the other members that a token of the status page is no longer valid. Returns true if all have confirmed
+    /// it.
     fn share_spent(&self, _token: Token) -> Awaited<'_, bool> {
         Box::pin(async { true })
     }

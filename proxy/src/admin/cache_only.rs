@@ -26,7 +26,8 @@ pub fn summary() -> String {
     format!("only the negative cache is enabled: {RISKS}; to avoid both, configure directory (account state tracking)")
 }
 
-/// The finding is not a warning, because the cache alone is a valid choice, and the only choice for some directories.
+/// Returns the check result for a configuration without account state tracking. It is not a warning, because the cache
+/// alone is a valid choice, and the only choice for some directories.
 pub(super) fn finding(config: &Config) -> Option<CheckFinding> {
     applies_to(config).then(|| CheckFinding {
         result: CheckResult::Good,

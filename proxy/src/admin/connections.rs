@@ -50,7 +50,7 @@ const LAST_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_HEAD_BYTES: usize = 32 * 1024;
 /// Pause after a failed accept, for example without a free file descriptor, to avoid a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Time limit for requests in progress when the process has drained.
+/// Time limit for HTTP requests that are still in progress at shutdown, after the process has drained its connections.
 pub const LAST_ANSWERS: Duration = Duration::from_secs(1);
 /// Interval between attempts to make room while no connection is idle.
 const EVICTION_RETRY_PAUSE: Duration = Duration::from_millis(10);

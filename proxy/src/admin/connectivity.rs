@@ -94,7 +94,8 @@ pub async fn check_connectivity(
     CheckReport { findings }
 }
 
-/// Returns a warning for each address that the health checks have found degraded, or would if clients used a suffix.
+/// Returns a warning for each server address that the health checks have found degraded, or where a suffix that clients
+/// do not use yet fails the check.
 pub fn degraded_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();
@@ -143,7 +144,7 @@ fn discovery_findings(upstream: &Endpoints) -> Vec<CheckFinding> {
     found.into_iter().chain(listing.remarks().into_iter().map(|remark| finding(result, remark))).collect()
 }
 
-/// Returns the label of the finding that says whether a server's accounts can be read.
+/// Returns the label of the check result that says whether a server's accounts can be read.
 pub fn accounts_of(server: &str) -> String {
     format!("accounts of {server}")
 }
@@ -169,8 +170,8 @@ async fn check_server(
 ) -> Vec<CheckFinding> {
     let limit = targets.policy.connect_timeout_seconds.duration().min(longest);
     let place = format!("{} ({})", target.upstream, target.endpoint);
-    // The check has separate permits, so that it neither waits for the clients' connections nor counts towards their
-    // limit.
+    // The check has separate connection permits, so that it neither waits for the clients' connections nor counts
+    // towards their limit.
     let permits = Permits::new(u32::MAX);
     let root = match check::read_root(dialer, target, &targets.check_mark, limit).await {
         Ok(root) => root,
@@ -217,7 +218,8 @@ async fn check_server(
                     result: match (&access.message, access.is_readable()) {
                         (None, _) => CheckResult::Good,
                         (Some(_), true) => CheckResult::Warning,
-                        // Only a warning, because a new directory has no account other than its disabled sample.
+                        // Only a warning, because a newly installed directory has no account other than its disabled
+                        // sample account.
                         (Some(_), false) if surveyed.readable == Err(Unreadable::OnlyDisabled) => CheckResult::Warning,
                         (Some(_), false) => CheckResult::Failed,
                     },
@@ -251,7 +253,8 @@ async fn check_server(
             Err(error) => findings.push(CheckFinding::failed(about, &error.to_string())),
         }
     }
-    // The lockout is reported only if the directory could be read or the configuration has a lockout policy.
+    // Whether accounts are safe from lockouts is reported only if the directory could be read or the configuration has
+    // a lockout policy.
     if directory.is_some() || targets.lockout.is_some() {
         let survey = directory.as_deref().map_or(Survey::Unread, Survey::Known);
         let safety = safety::assess(targets, Some(target), survey, circumstances);
@@ -283,7 +286,8 @@ fn expiring_service_account(directory: &Directory, server: &str, clock: Clock) -
     })
 }
 
-/// Runs the searches for locks and for a person. Logins need neither, so a failure is only a warning.
+/// Runs the help desk's searches for locked accounts and for a person. Logins need neither, so a failure is only a
+/// warning.
 async fn failing_searches(
     dialer: &Dialer,
     target: &Arc<Target>,
@@ -298,7 +302,7 @@ async fn failing_searches(
     };
     let problem = match unpooled_reads::ask(dialer, target, permit, service_account, searches, limit).await {
         Ok(found) => found.cut_by?.to_string(),
-        // The finding about the accounts already names the missing right.
+        // The check result about reading accounts already names the missing permission.
         Err(InquiryError::Read(ReadError::Failed(_))) if service_account.directory(&target.name)?.readable.is_err() => {
             return None;
         }

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_name_or_all_is_accepted() {
+    fn a_flush_request_must_contain_exactly_a_name_or_all() {
         let cases = [
             (r#"{"name": "cn=a"}"#, Ok(FlushRequest::Name("cn=a".to_owned()))),
             (r#" {"all": true} "#, Ok(FlushRequest::All)),

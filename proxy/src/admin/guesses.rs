@@ -14,7 +14,7 @@ const LONG_BLOCK: Duration = Duration::from_secs(2 * HOUR);
 /// `lockout` is the strictest policy of the directory, if one is known.
 ///
 /// # Errors
-/// A warning, if the proxy sets no guess limit.
+/// The error is a warning that the proxy sets no guess limit.
 pub(super) fn allowed(lockout: Option<Lockout>, settings: &SoftLockout) -> Result<String, String> {
     let policy = match lockout {
         Some(Lockout::After(policy)) => policy,
@@ -45,7 +45,7 @@ pub(super) fn allowed(lockout: Option<Lockout>, settings: &SoftLockout) -> Resul
     Ok(message)
 }
 
-/// Says how long a block lasts, if it can last for hours.
+/// Says how long a source stays blocked after too many guesses, if that can be hours.
 pub(super) fn long_block(policy: &LockoutPolicy, settings: &SoftLockout) -> Option<String> {
     let extra_guesses = settings.guess_limit()?;
     let duration = policy.prevented_lock_time();
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_block_that_lasts_for_hours_is_mentioned() {
+    fn the_check_mentions_how_long_a_source_is_blocked_only_if_that_lasts_for_hours() {
         for (lockout, extra_guesses, expected) in [
             (None, 40, Some("up to 24 hours;")),
             (Some(7 * 24 * HOUR), 1000, Some("up to 24 hours;")),

@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use bindproxy_process::environment;
 
-/// The kernel may skip a line of its table if other sockets are closed while it is read.
+/// How often the kernel's table of TCP sockets is read. The kernel may skip a line if other sockets are closed during
+/// the read.
 const ATTEMPTS: usize = 3;
 /// The user ID that appears for a user who is not mapped in this process's user namespace.
 const OVERFLOW_USER: u32 = 65_534;

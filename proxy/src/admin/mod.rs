@@ -45,7 +45,7 @@ pub struct AdminState {
     pub reloader: Arc<dyn Reload>,
     pub token: SharedToken,
     pub loopback_token: Option<Arc<AdminToken>>,
-    /// The clock of the heartbeats.
+    /// The clock by which the heartbeats of the event loops are measured.
     pub clock: Clock,
 }
 

@@ -24,7 +24,8 @@ pub struct SearchQuery {
     identity: String,
 }
 
-/// Encodes the search as a client would, and evaluates the rules against it. The error is a human-readable message.
+/// Encodes the search as a client would, and evaluates the search cache's rules against it. The error is a
+/// human-readable message.
 pub fn explain(query: SearchQuery, rules: &[SearchRule]) -> Result<SearchExplanation, String> {
     let SearchQuery { base, filter, attributes, identity } = query;
     let filter = Filter::parse(&filter).map_err(|error| format!("filter: {error}"))?;

@@ -13,7 +13,7 @@ use crate::admin::answers::{BypassCommand, Flush};
 use crate::config::{Application, Config, Source};
 use crate::gate::NewBlock;
 
-/// Times that do not belong to a specific clock are measured since 1970.
+/// An audit event. Its times are durations since 1970, unless their type belongs to a specific clock.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// `tick` is the clock reading that corresponds to `now`.
@@ -26,7 +26,8 @@ pub enum Event {
         news: SprayEvent,
         at: Duration,
     },
-    /// The block lasts from `at`, when it first rejected a bind, to `until`.
+    /// A source was blocked after too many guesses. The block lasts from `at`, when it first rejected a bind, to
+    /// `until`.
     Blocked {
         news: NewBlock,
         at: Duration,
@@ -111,7 +112,7 @@ pub(super) const SPRAY_HIT: &str = "a sprayed password was correct for this acco
 
 pub(super) const SOURCE_BLOCKED: &str = "source-stopped";
 
-/// Returns whether a block applies to all sources, and the message that says so.
+/// Returns whether a new block of an account's logins applies to all sources, and the message that says so.
 pub(super) fn extent(news: &NewBlock) -> (bool, &'static str) {
     match news.block.sources {
         BlockedSources::All => (true, "after too many guesses, every password for this account is rejected"),

@@ -37,9 +37,9 @@ use crate::worker::settings::Settings;
 
 /// Interval between readings of the devices that send wrong passwords.
 const READ_EVERY: Duration = Duration::from_secs(1);
-/// Readings between searches for locked accounts.
+/// The number of readings of the table of devices between two searches for locked accounts.
 const LOCKS_EVERY: u32 = 60;
-/// The maximum number of devices that one reading reports. The rest wait for the next reading.
+/// The maximum number of devices that one reading of the table of devices reports. The rest wait for the next reading.
 const MAX_DEVICES: usize = 5_000;
 
 pub struct Auditor {

@@ -12,7 +12,7 @@ pub(super) const AUTHENTICATION: u32 = 3002;
 pub(super) const ACCOUNT_CHANGE: u32 = 3001;
 pub(super) const LOGON: u32 = 1;
 const LOCK: u32 = 9;
-/// Version 1.2 has no number for other changes, and shows their name.
+/// OCSF 1.2 has no activity number for other account changes, so their events use this one and show the change's name.
 pub(super) const OTHER: u32 = 99;
 pub(super) const SUCCESS: u32 = 1;
 pub(super) const FAILURE: u32 = 2;

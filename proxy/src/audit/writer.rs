@@ -52,7 +52,7 @@ struct Writer {
     node: String,
     urgent: Arc<Urgent>,
     output: Output,
-    /// Kept when a reload removes `audit`, for the operations that began before the reload.
+    /// Where events are written. Kept when a reload removes `audit`, for the operations that began before the reload.
     destination: Option<Destination>,
 }
 

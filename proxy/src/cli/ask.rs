@@ -70,8 +70,8 @@ impl RunningProxy {
     }
 }
 
-/// Returns `None`, and says why, if the configuration does not tell which proxy is meant. `change` is the name of a
-/// command that changes something there.
+/// Finds the running proxy. Returns `None`, and says why, if the configuration does not tell which proxy is meant.
+/// `change` is the name of the command if it changes something at that proxy.
 pub(super) fn find_proxy(change: Option<&str>, options: &AdminArgs) -> anyhow::Result<Option<RunningProxy>> {
     let configured = match admin_settings(change, options) {
         Ok(configured) => configured,

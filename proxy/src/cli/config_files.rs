@@ -61,7 +61,8 @@ impl Found {
                 if file == Path::new(LOCAL_FILE) { ownership::read_trusted(&file) } else { Ok(read_bounded(&file)) };
             match contents {
                 Ok(contents) => found.files.push((file, contents)),
-                // In /etc/bindproxy, the file of the working directory is the system's own, which has been read.
+                // If the working directory is /etc/bindproxy, its configuration file is the system's own, which has
+                // already been read.
                 Err(_) if found.files.iter().any(|(earlier, _)| is_same_file(earlier, &file)) => {}
                 Err(distrust) => found.distrust = Some(distrust),
             }

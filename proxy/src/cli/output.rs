@@ -42,7 +42,7 @@ pub(super) struct NewFile {
     pub(super) name: String,
     pub(super) contents: Zeroizing<Vec<u8>>,
     pub(super) secrecy: Secrecy,
-    /// The file that the user has given. If it is already in its place, it is used as it is.
+    /// The path of the file that the user supplied. If the file is already at its destination, it is used as it is.
     pub(super) original: Option<PathBuf>,
 }
 

@@ -14,7 +14,8 @@ use super::ask::{self, RunningProxy};
 use super::{Outcome, ReloadArgs};
 use crate::server::reload_socket;
 
-/// Longer than the interval at which a proxy looks at its files.
+/// How long to wait for the proxy to load a new admin token. Longer than the interval at which a proxy checks its
+/// files.
 const WAIT_FOR_NEW_TOKEN: Duration = Duration::from_secs(4);
 
 pub fn run(ReloadArgs { force, admin }: &ReloadArgs, out: &mut impl Write) -> anyhow::Result<Outcome> {

@@ -33,7 +33,7 @@ pub(super) fn unreadable(files: &[PathBuf], named: Vec<PathBuf>) -> Vec<String> 
     identity.denied(paths).into_iter().map(message).collect()
 }
 
-/// A drop-in may run the service as somebody else, about whom nothing is known here.
+/// Returns true if a systemd drop-in may run the service as another user, about whom nothing is known here.
 fn is_identity_overridden() -> bool {
     let drop_ins = fs::read_dir(DROP_IN_FOLDER).into_iter().flatten().flatten();
     let mut texts = drop_ins.filter_map(|entry| fs::read_to_string(entry.path()).ok());

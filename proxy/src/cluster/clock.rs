@@ -17,7 +17,7 @@ const EPOCH_UNIX_SECONDS: u64 = 1_767_225_600;
 #[derive(Debug)]
 pub struct ClusterClock {
     clock: Clock,
-    /// Added with wrapping, so that it can be negative.
+    /// The offset of cluster time from the process's clock. It is added with wrapping, so that it can be negative.
     ahead: AtomicU64,
 }
 

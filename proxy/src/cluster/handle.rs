@@ -30,15 +30,15 @@ const MAX_PENDING_GOSSIP: usize = 65_536;
 pub(super) enum Input {
     /// This process's cache has added or removed entries.
     Learned(Vec<StoreEffect>),
-    /// Call [`ClusterHandle::take_searches`].
+    /// Updates of the search cache are waiting. The cluster's thread must call [`ClusterHandle::take_searches`].
     Searches,
-    /// A session asks the coordinating member of a name for permission to forward a bind.
+    /// A session asks the member that coordinates the binds of a name for permission to forward a bind.
     Ask { ask: AskId, credential: Credential, replies: mpsc::UnboundedSender<Permission> },
-    /// An event for the node that needs nothing else.
+    /// An event that is passed directly to the cluster's state machine (the node).
     Event(NodeEvent),
     /// The admin API asks every member.
     Gather { query: Option<Vec<u8>>, replies: mpsc::UnboundedSender<GatherReply> },
-    /// A query to one member. It has lower priority than facts and leases.
+    /// A query to one member. It has lower priority than gossip and permissions to forward a bind.
     Query { to: NodeId, body: Vec<u8>, replies: mpsc::UnboundedSender<GatherReply> },
     /// The cluster's thread has to end.
     Stop,
@@ -52,8 +52,8 @@ pub(super) enum GatherReply {
     From(String, Option<Vec<u8>>),
 }
 
-/// The obligation to report the outcome of an attempt to the name's coordinating member. If it is dropped without a
-/// report, it counts as a fault, so the next attempt gets the lease.
+/// The obligation to report the outcome of a bind to the member that coordinates its name. If it is dropped without a
+/// report, the bind counts as unanswered, and the next waiting bind gets permission to go to the directory.
 #[derive(Debug)]
 #[must_use = "dropping it reports a fault to the owner"]
 pub struct Report {
@@ -77,8 +77,8 @@ impl Drop for Report {
     }
 }
 
-/// A request to a name's coordinating member about one attempt. If it is dropped before the last reply, it is
-/// withdrawn.
+/// A request for permission to forward one bind, sent to the member that coordinates its name. If it is dropped before
+/// the last reply, it is withdrawn.
 #[must_use = "dropping it withdraws the question"]
 pub struct Question {
     cluster: Arc<ClusterHandle>,
@@ -201,7 +201,8 @@ impl ClusterHandle {
 
     /// Tells the other members an update of the search cache. Never waits.
     pub fn publish_searches(&self, update: SearchUpdate) {
-        // The input is sent under the lock, so that the barrier of another worker cannot overtake it.
+        // The input is sent under the lock. Otherwise, another worker's request to wait until all members have
+        // processed the updates could overtake it.
         let mut pending = self.searches.lock();
         if pending.push(update) {
             let _ = self.inputs.send(Input::Searches);
@@ -240,7 +241,7 @@ impl ClusterHandle {
         Question { cluster: self.clone(), ask: Some(ask), replies: replied, told_to_wait: false }
     }
 
-    /// Tells another member that its waiting attempt has a verdict or the lease.
+    /// Tells another member that its waiting bind now has an answer, or permission to go to the directory.
     pub fn released(&self, waiter: PeerWaiter, release: Release) {
         self.tell(NodeEvent::Released { waiter, release });
     }
@@ -310,24 +311,26 @@ impl ClusterHandle {
         self.tell(NodeEvent::Rotated(keys));
     }
 
-    /// Waits until this process has joined. Returns whether it has everything that the others hold.
+    /// Waits until this process has joined the cluster. Returns whether it has copied all of the other members' state.
     pub async fn joined(&self) -> bool {
         let mut joined = self.joined.subscribe();
         let complete = joined.wait_for(Option::is_some).await.ok().and_then(|complete| *complete);
         complete.unwrap_or(false)
     }
 
-    /// Returns `None` while this process joins, and then whether it has everything that the others hold.
+    /// Returns `None` while this process joins the cluster, and afterward whether it has copied all of the other
+    /// members' state.
     pub fn has_joined(&self) -> Option<bool> {
         *self.joined.borrow()
     }
 
-    /// Begins to leave: hands over all facts and sends a goodbye message. [`Self::has_left`] tells when this is done.
+    /// Begins to leave: hands all cached state over to the other members, and sends a goodbye message.
+    /// [`Self::has_left`] tells when this is done.
     pub fn leave(&self) {
         self.tell(NodeEvent::Leave);
     }
 
-    /// Returns whether everything has been handed over, or the cluster's thread has ended.
+    /// Returns whether all cached state has been handed over to the other members, or the cluster's thread has ended.
     pub fn has_left(&self) -> bool {
         self.left.load(Ordering::Acquire) || self.inputs.is_closed()
     }
@@ -361,7 +364,7 @@ impl ClusterHandle {
     }
 
     pub(super) fn set_joined(&self, complete: bool) {
-        // Only the first result counts.
+        // Only the first result of joining the cluster counts.
         self.joined.send_if_modified(|joined| {
             let first = joined.is_none();
             joined.get_or_insert(complete);

@@ -1,5 +1,5 @@
 //! Runs this member's [`Node`](bindproxy_core::cluster::node::Node), which gossips failed binds, repairs losses by
-//! anti-entropy, and grants leases.
+//! anti-entropy, and grants leases (permissions to forward a bind).
 //!
 //! A dedicated thread ([`start`]) has the event loop and the sockets around the node (`mesh`). The rest of the process
 //! uses [`handle`] and shares the cluster's time ([`clock`]).

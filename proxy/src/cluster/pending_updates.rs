@@ -2,7 +2,8 @@
 
 use bindproxy_core::search_cache::update::{Change, SearchUpdate};
 
-/// Beyond this, answers are dropped and changes are merged into one.
+/// The maximum number of queued updates. Beyond this, search answers are dropped, and invalidations are merged into
+/// one.
 const MAX_UPDATES: usize = 256;
 
 #[derive(Default)]
@@ -35,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_not_lost_when_the_queue_is_full() {
+    fn a_search_cache_invalidation_is_not_lost_when_the_queue_is_full() {
         let mut pending = PendingUpdates::default();
         for until in (1..=1_000).chain([7]) {
             let change = Change { rule_set: RuleSetId(1), scope: ChangeScope::Written(1), until: Tick(until) };

@@ -9,7 +9,7 @@ pub struct Peer {
     pub run: NodeId,
     pub name: String,
     pub phase: MemberPhase,
-    /// False for another hashing key, and while this member cannot send to it.
+    /// False if the peer has another hashing key, and while this member cannot send to it.
     pub shares_statistics: bool,
     pub has_different_key: bool,
 }

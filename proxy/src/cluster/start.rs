@@ -26,15 +26,18 @@ use crate::net::event_loop;
 use crate::status::{Heartbeat, Status};
 use crate::tls::PeerTls;
 
-/// The maximum number of inputs in one batch. The facts of a batch share a message.
+/// The maximum number of inputs that the cluster's thread processes in one batch. The gossip from a batch is sent in
+/// one message.
 const MAX_INPUTS_PER_BATCH: usize = 1_023;
-/// The maximum number of connection events that wait for the node. At this limit, reading from the connections pauses.
+/// The maximum number of connection events that wait for the cluster's state machine. At this limit, reading from the
+/// connections pauses.
 const MAX_QUEUED_EVENTS: usize = 256;
-/// The interval of the node's timers.
+/// The interval at which the timers of the cluster's state machine are checked.
 const TICK_INTERVAL: Duration = Duration::from_millis(500);
 /// Connections of members that the kernel completes before they are accepted.
 const LISTEN_BACKLOG: i32 = 1_024;
-/// A coordinating member revokes a lease this long after the request must have ended.
+/// A member that has permitted another to forward a bind revokes that permission (the lease) this long after the
+/// request must have ended.
 const LEASE_GRACE: Duration = Duration::from_secs(5);
 
 /// The process could not join a cluster. Nothing is left running.
@@ -158,7 +161,7 @@ fn start_overview(overview: &Overview, settings: &Cluster, loaded: &Loaded, plac
 
 fn oversight(loaded: &Loaded) -> Oversight {
     match loaded.config.cluster.as_ref().and_then(Cluster::peers) {
-        // The operator gives this option to all its pods.
+        // The operator sets the `peers_service` option on all its pods, so it shows that the operator manages this one.
         _ if loaded.overrides.peers_service.is_some() => Oversight::Nothing,
         Some(Peers::Static(_)) => Oversight::PresenceAndSettings,
         Some(Peers::Dns { .. } | Peers::Srv { .. }) => Oversight::Settings,

@@ -14,16 +14,17 @@ use super::material::{self, Material, Surroundings};
 /// A valid configuration, with the contents of all files that it names.
 #[derive(Clone)]
 pub struct Loaded {
-    /// The paths are absolute.
+    /// The configuration, with all file paths made absolute.
     pub config: Config,
     pub material: Material,
-    /// The hash covers the merged fields, with paths as written in the files.
+    /// The hash of the configuration. It covers the merged fields of all files, with paths as they are written there.
     pub hash: ConfigHash,
-    /// The configuration files, the first of which the others override.
+    /// The configuration files. Later files override the first one.
     pub layers: Layers,
     /// The values from the command line; `config` contains them already.
     pub overrides: Overrides,
-    /// The state of the files before any was read. `None` for a text that is not in a file.
+    /// A fingerprint of the files, taken before any was read, to detect later changes. `None` for a configuration that
+    /// is not in a file.
     pub fingerprint: Option<Fingerprint>,
     /// Settings that work but are probably not intended.
     pub warnings: Vec<Problem>,
@@ -35,8 +36,8 @@ impl Loaded {
         material::watched(&self.config)
     }
 
-    /// Returns the same configuration with the present contents of the files that it names. If some cannot be used,
-    /// only the usable certificates are taken.
+    /// Returns the same configuration with the key and certificate files that it names read again. If any file has a
+    /// problem, only the usable TLS settings are updated.
     pub fn renewed(&self) -> Self {
         let mut report = Report::default();
         let fresh = material::load(&self.config, &Surroundings::present(), &mut report);
@@ -61,7 +62,7 @@ impl fmt::Debug for Loaded {
 /// Reads and checks the file at `path` and every file that it names. Relative paths start at its folder.
 ///
 /// # Errors
-/// All problems, in the order of the file.
+/// The error lists all problems, in the order of the file.
 pub fn load(path: &Path) -> Result<Loaded, Problems> {
     load_with(&[path.to_owned()], &Overrides::default())
 }
@@ -69,7 +70,7 @@ pub fn load(path: &Path) -> Result<Loaded, Problems> {
 /// Does the same as [`load`] for several files, of which later ones win, and with values from the command line.
 ///
 /// # Errors
-/// All problems, in the order of the merged fields, then those of `overrides`.
+/// The error lists all problems: first those of the merged fields, in their order, then those of `overrides`.
 pub fn load_with(files: &[PathBuf], overrides: &Overrides) -> Result<Loaded, Problems> {
     let watched = watched_files(files);
     let fingerprint = Fingerprint::of(&watched);

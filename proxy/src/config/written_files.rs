@@ -6,8 +6,9 @@ use std::path::Path;
 use bindproxy_config::{Config, Problem};
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 
-/// Returns why every event would be lost. This is not a reason to reject the configuration: logins work all the same,
-/// and the service may create the folder when it starts, or run as another user.
+/// Returns the problem if the audit file is not writable, so that every audit event would be lost. This is not a reason
+/// to reject the configuration: logins still work, and the service may create the folder when it starts, or run as
+/// another user.
 pub fn unwritable_audit_file(config: &Config) -> Option<Problem> {
     let file = config.audit.as_ref()?.output.file.as_deref()?;
     let folder = file.parent().unwrap_or(file);
@@ -31,8 +32,8 @@ pub fn unwritable_audit_file(config: &Config) -> Option<Problem> {
     Some(Problem::new("audit.output.file", cause, remedy))
 }
 
-/// Returns why the proxy would lose its cache in a restart. On a new host the folder is missing until systemd has
-/// started the service once.
+/// Returns the problem if the state file's folder is not writable, so that the proxy would lose its cache in a restart.
+/// On a new host the folder is missing until systemd has started the service once.
 pub fn unwritable_state_folder(config: &Config) -> Option<Problem> {
     let folder = config.cache.state_file.as_deref()?.parent()?;
     let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };

@@ -1,4 +1,4 @@
-//! The demo's directory, and what it has counted.
+//! The demo's built-in directory, and the failed binds that it has counted.
 
 use std::io;
 use std::net::SocketAddr;
@@ -100,7 +100,7 @@ pub(super) async fn watch(screen: &mut Screen<'_>, directory: &RunningDirectory,
         let fresh = usize::try_from(total - seen).unwrap_or(usize::MAX).min(records.len());
         seen = total;
         for record in &records[records.len() - fresh..] {
-            // Skips anonymous binds, with which the proxy clears a connection before its next user.
+            // Skips anonymous binds, which the proxy sends to reset a connection before reusing it.
             if !record.name.is_empty() {
                 let (text, tone) = describe(record);
                 let counted = match directory.counted(&record.name) {

@@ -105,13 +105,13 @@ pub async fn run(
         Ok::<_, DemoError>(())
     }
     .await;
-    // A client that is cut off is no failure of the demo.
+    // If draining times out and disconnects a client, the demo has not failed.
     let _ = proxy.drain(DRAIN_TIMEOUT);
     directory.stop().await;
     ended
 }
 
-/// Also returns the addresses with the ports that the proxy was assigned.
+/// Starts the proxy, and returns it with its addresses, including the ports that it was assigned.
 fn start_proxy(mut addresses: Addresses) -> Result<(Server, Addresses), RunError> {
     let loaded = config::load_text(&addresses.configuration(), Path::new("."))?;
     let proxy = Server::start(&loaded, default_workers(), None)?;
@@ -143,7 +143,7 @@ async fn play(screen: &mut Screen<'_>, directory: &RunningDirectory, proxy: &Add
     Ok(())
 }
 
-/// Prints the address of the page, and commands to try.
+/// Prints the address of the status page, and commands to try.
 fn invite(
     screen: &mut Screen<'_>,
     Addresses { webmail, wiki, page, admin, directory: _ }: &Addresses,

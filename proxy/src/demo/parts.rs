@@ -1,4 +1,4 @@
-//! The demo's directory and client as separate commands, so that the scenario can be run in a cluster.
+//! The demo's directory and client as separate commands, so that the scenario can be run in a Kubernetes cluster.
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -16,13 +16,14 @@ use super::{DemoError, ensure_port_is_free};
 use crate::codec::code;
 use crate::directory_server::target::TargetTls;
 
-/// Number of failures that lock an account, until the directory is started again.
+/// Number of failures that lock an account. The lockout lasts until the directory is restarted.
 const THRESHOLD: u32 = 3;
 /// The pause before a client connects again.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// A Kubernetes Service refuses connections for a second or two after its first pod has become ready.
 const CONNECT_TRIES: u32 = 100;
-/// Longer than the proxy's default request timeout, so that its own error comes first.
+/// Longer than the proxy's default request timeout, so that the client receives the proxy's error before it times out
+/// itself.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves Alice's directory at `listen`, and prints every login that reaches it, until `stop` completes.

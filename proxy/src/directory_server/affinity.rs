@@ -31,7 +31,8 @@ impl NameHash {
 
     /// Returns a number between 0 and 1, which is always the same for one name and one upstream.
     pub fn number_for(self, upstream: UpstreamHash) -> f64 {
-        // Both are hashes already, so a multiply-mix (the finaliser of MurmurHash3) spreads them well enough.
+        // The name and the upstream are hashes already, so a multiply-mix (the finaliser of MurmurHash3) spreads them
+        // well enough.
         let mut x = self.0 ^ upstream.0;
         x = (x ^ (x >> 33)).wrapping_mul(0xFF51_AFD7_ED55_8CCD);
         x = (x ^ (x >> 33)).wrapping_mul(0xC4CE_B9FE_1A85_EC53);

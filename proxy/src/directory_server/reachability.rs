@@ -1,4 +1,5 @@
-//! Whether the proxy is *cut off*, which means that it can reach no directory server, and whether its ports have closed.
+//! Whether the proxy is *cut off*, which means that it can reach no directory server, and whether the listeners with
+//! `whenDown: Refuse` have closed their ports.
 
 use tokio::sync::{Notify, watch};
 
@@ -41,7 +42,8 @@ impl Reachability {
         Port(self)
     }
 
-    /// Asks for a probe, and waits until one has reached a server or the ports have closed.
+    /// Asks for a probe of the directory servers, and waits until a probe has reached one or the listeners have closed
+    /// their ports.
     pub async fn confirm(&self) {
         let before = self.state.borrow().successes;
         self.probe_request.notify_one();
@@ -80,7 +82,7 @@ impl Port<'_> {
         self.0.until(|state| state.is_cut_off).await;
     }
 
-    /// Reports that the port has closed, and waits until it may open.
+    /// Reports that the listener's port has closed, and waits until a directory server can be reached again.
     pub async fn stay_closed(&self) {
         self.0.state.send_modify(|state| state.open_ports -= 1);
         self.0.until(|state| !state.is_cut_off).await;

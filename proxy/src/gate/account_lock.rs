@@ -1,7 +1,8 @@
 //! The per-account lock, which lets one bind in the whole cluster at a time try a password of an account.
 //!
-//! Without it, ten guesses that arrive together would each see an account with no failures, and together lock it. The
-//! lock is granted by its coordinating member. While members are missing, the members also take turns in time slices.
+//! Without this lock, ten guesses that arrive together would each see an account with no failures, and together lock
+//! the account. The account's coordinating member grants the lock. While members are missing, the members also take
+//! turns in time slices.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,7 +58,8 @@ impl Gate {
     }
 }
 
-/// Returns how long this member has to wait for its slice of time, or `None` if no member is missing.
+/// Returns how long this member has to wait for the time slice in which it may try passwords, or `None` if no member is
+/// missing.
 ///
 /// If the network splits the cluster, each part grants the lock by itself, and two members could use up the account's
 /// last attempt at the same moment. They cannot ask each other, but their clocks still agree. So each tries passwords

@@ -15,10 +15,11 @@ use super::Gate;
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
 
-/// Receives the verdict of an identical bind, or the lease if that bind ended without one.
+/// Receives the directory's answer to an identical bind. If that bind ended without an answer, it receives the right to
+/// send this bind instead (the lease).
 pub type Ticket = oneshot::Receiver<Release>;
 
-/// A bind as it is presented to the gate at one point in time.
+/// A bind as it is presented, at one point in time, to the gate that decides whether it may reach the directory.
 pub struct Presented<'a> {
     pub gate: &'a Arc<Gate>,
     pub request: Request<'a>,
@@ -26,10 +27,10 @@ pub struct Presented<'a> {
     pub sprays: Option<&'a dyn SprayCheck>,
 }
 
-/// A bind that the store could not answer at once.
+/// A bind that the negative cache could not answer at once.
 ///
-/// Dropping it before its last step (after a panic, or at shutdown) counts as a transport error, so that the next
-/// waiting bind gets the lease, here and at the name's coordinating member.
+/// Dropping an attempt before its last step (after a panic, or at shutdown) counts as a transport error. The next
+/// identical bind that waits, here or at the name's coordinating member, may then be sent.
 #[must_use = "dropping it abandons the bind"]
 pub struct Attempt {
     gate: Arc<Gate>,
@@ -40,14 +41,14 @@ pub struct Attempt {
     report: Option<Box<Report>>,
 }
 
-/// The result of the first lookup of a bind in the store.
+/// The result of the first lookup of a bind in the negative cache.
 #[must_use = "dropping an open attempt abandons the bind"]
 pub enum Lookup {
     /// The same password has failed for this name, and this was the answer.
     Remembered(Arc<Verdict>),
     /// The guess limit has blocked the source, which gets this answer whatever its password is.
     Blocked(Arc<Verdict>),
-    /// The attempt, with its first step.
+    /// The cache has no answer. Holds the attempt that decides about the bind, with its first step.
     Open(Attempt, Step<Ticket>),
 }
 
@@ -108,8 +109,8 @@ impl Presented<'_> {
 }
 
 impl Attempt {
-    /// Returns the next step, and the failure if the directory has refused the password without showing that it has the
-    /// account.
+    /// Returns the next step. If the directory has rejected the password without showing that it has the account, also
+    /// returns that failure, which may have to be removed from the cache later.
     pub fn advance(
         &mut self,
         presented: &Presented<'_>,
@@ -191,8 +192,8 @@ pub async fn await_equal(mut ticket: Ticket, limit: Duration) -> StepResult {
     if let Ok(released) = tokio::time::timeout(limit, &mut ticket).await {
         return StepResult::Released(released.ok());
     }
-    // The lease may arrive at this very moment. If it were dropped with the channel, the binds behind this one would
-    // wait for a holder that does not exist.
+    // The right to send this bind (the lease) may arrive at this very moment. If it were dropped with the channel, the
+    // identical binds behind this one would wait for a bind that is never sent.
     ticket.close();
     StepResult::Released(ticket.try_recv().ok())
 }

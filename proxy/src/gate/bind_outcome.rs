@@ -1,7 +1,7 @@
 //! Counts the directory's answer to a bind, and in shadow mode compares it with what `Enforce` would have done.
 //!
-//! Binds of both modes share the store. The directory's answer is true whichever listener asked, so a failure in shadow
-//! mode also counts where the cache is enforced.
+//! Binds in shadow mode and enforced binds share the negative cache. The directory's answer is true whichever listener
+//! asked, so a failure in shadow mode also counts where the cache is enforced.
 
 use bindproxy_core::decision::step::BindOutcome;
 use bindproxy_core::stats::events::Event;
@@ -51,7 +51,7 @@ mod tests {
         Some(attempt)
     }
 
-    /// Returns whether `Enforce` would have refused the bind.
+    /// Answers the bind with result `code`, and returns whether `Enforce` would have rejected it.
     fn answer(gate: &Arc<Gate>, attempt: Option<Attempt>, code: u32) -> Option<bool> {
         let response = build::bind_response(1, code, "");
         let peek = frame::peek(&response, usize::MAX).unwrap().unwrap();
@@ -78,7 +78,7 @@ mod tests {
         assert_eq!(level().expect("a failure").entries[0].level, before, "repetition does not raise the TTL");
         assert!(begin(gate, false).is_none(), "the failure counts where the cache is enforced");
 
-        // The account's password has now been set to this one.
+        // The account's password has now been changed to the one that failed, so the bind succeeds.
         answer(gate, in_shadow(), 0);
         assert!(begin(gate, false).is_some());
         assert!(!in_shadow().unwrap().flow.was_remembered());

@@ -10,7 +10,7 @@ use super::Gate;
 /// binds with an account read.
 const MAX_NEW_BLOCKS: usize = 4_096;
 
-/// The first bind that a block has rejected.
+/// A newly blocked source, described by the first bind that was rejected because of the block.
 #[derive(Clone, Debug)]
 pub struct NewBlock {
     /// The bind name, as the client sent it.

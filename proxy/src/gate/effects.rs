@@ -1,4 +1,4 @@
-//! Counts and logs the changes of the store.
+//! Counts and logs the changes of the negative cache.
 
 use bindproxy_core::store::{PurgeCause, ShortHash, StoreEffect};
 

@@ -7,7 +7,7 @@ use bindproxy_core::store::{NameQuery, StorePolicy};
 use super::Gate;
 
 impl Gate {
-    /// Gives the store a new policy, which may have other hashing keys.
+    /// Gives the negative cache a new policy, which may have other hashing keys.
     pub fn set_policy(&self, policy: StorePolicy) {
         let (before, after) = (self.cache.hasher().key_ids(), policy.keys.ids());
         self.cache.set_policy(policy);
@@ -16,12 +16,14 @@ impl Gate {
             *self.has_all_keys_since.lock() = self.clock.now();
         }
         if before.0 != after.0 {
-            // Even if nothing is learned during the rotation, the state file must not need the old key afterwards.
+            // Rewrite the state file even if the cache does not change during the key rotation, so that the file does
+            // not need the old key afterwards.
             self.mark_dirty();
         }
     }
 
-    /// Returns true if the password of an account's login, `age` ago, can no longer be recognized.
+    /// Returns true if the password with which an account logged in `age` ago can no longer be recognized, because its
+    /// hashing key is gone.
     ///
     /// Alice is on holiday while the key is rotated. The record of her account still leads to her last login, but that
     /// was hashed with a key which is gone. Hashes do not name their key, so a login from before the start of this process

@@ -1,6 +1,6 @@
-//! Gets the lease for one of the proxy's own attempts: a login of the service account, or a lock on an account. These
-//! take the same flow as the binds of clients, so that only one member makes them at a time. The metrics leave them
-//! out.
+//! Gets the lease (the cluster-wide right to go ahead) for one of the proxy's own attempts: logging in the service
+//! account, or taking the per-account lock. These go through the same decision flow as the binds of clients, so that
+//! only one member makes them at a time. The metrics leave them out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use bindproxy_core::store::{LdapVersion, Source, Verdict};
 use super::Gate;
 use super::attempt::{Attempt, Lookup, Presented, await_equal};
 
-/// The reason why an attempt does not get the lease.
+/// The reason why an attempt does not get the lease, the right to be sent to the directory.
 pub(super) enum NoLease {
     /// The directory has given this answer to the same name and password.
     Refused(Arc<Verdict>),
@@ -44,7 +44,7 @@ impl Gate {
                 Step::Send { unprotected: _ } => return Ok(attempt),
                 Step::Refuse { verdict, .. } => return Err(NoLease::Refused(verdict)),
                 Step::Fail(error) => return Err(NoLease::Failed(error)),
-                // These follow only if accounts are read, or after the bind was sent.
+                // These steps occur only if account state is read, or after the bind was sent.
                 Step::Lock { .. } | Step::TakeSlot(_) | Step::Read { .. } | Step::PassAnswer(_) => {
                     return Err(NoLease::Failed(FlowError::NoDirectory));
                 }
@@ -60,7 +60,7 @@ mod tests {
     use crate::worker::tests::worker;
 
     #[test]
-    fn the_lease_is_passed_on_past_thousands_of_clients_that_gave_up() {
+    fn the_right_to_send_a_bind_passes_over_thousands_of_waiting_clients_that_gave_up() {
         let gate = &worker().shared.gate;
         let credential = gate.cache.hasher().credential(LdapVersion::V3, b"uid=alice", b"secret");
         let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());

@@ -18,8 +18,8 @@ const SHARDS: usize = 64;
 /// A shard with fewer queues is not searched for idle ones.
 const MIN_QUEUES_TO_SWEEP: usize = 8;
 
-/// Without a source: the slots of an account's logins. With one: that source's single place in the queue for the
-/// account's lock.
+/// Identifies a queue. Without a source, it is the queue for an account's concurrent logins. With a source, it is the
+/// queue that lets only one bind of that source wait for the account's lock.
 type QueueKey = (RecordKey, Option<SourceTag>);
 type Queue = LoginQueue<Waiter>;
 type SharedShard = Arc<Mutex<Shard>>;
@@ -35,7 +35,7 @@ struct Shard {
 
 struct Waiter(oneshot::Sender<SlotGuard>);
 
-/// Holds a slot until it is dropped.
+/// Holds a slot, the right to have one login of an account in flight, until it is dropped.
 #[must_use = "dropping it gives the slot back"]
 pub struct SlotGuard {
     /// `None` once the slot is given back.
@@ -67,8 +67,8 @@ impl LoginSlots {
         self.request_by((slots.account, None), slots, now)
     }
 
-    /// Notes a success of a login that had no slot, such as the first one of an account. Identical binds have waited
-    /// for it.
+    /// Notes the success of a login that did not go through the account's login queue, such as the account's first
+    /// login. Identical binds have waited for it.
     pub fn note_success(&self, account: RecordKey, success: AcceptedLogin) {
         let key = (account, None);
         let shard = self.shard_of(key);
@@ -175,7 +175,8 @@ impl Drop for SlotGuard {
     }
 }
 
-/// Hands out the slots that are free. With `now`, it also starts a burst if one is due.
+/// Hands out the account's free login slots. If `now` is given and the queue allows a burst, it also releases the
+/// waiting logins together.
 fn wake<'s>(shard: &'s SharedShard, mut locked: MutexGuard<'s, Shard>, key: QueueKey, now: Option<ProcessTick>) {
     loop {
         let Some(queue) = locked.queue(key) else { return };
@@ -186,10 +187,11 @@ fn wake<'s>(shard: &'s SharedShard, mut locked: MutexGuard<'s, Shard>, key: Queu
                 None => return,
             },
         };
-        // A bind that gives up at this moment drops its guard, which needs the lock.
+        // Unlock the shard first: a bind that gives up at this moment drops its slot guard, which locks the shard.
         drop(locked);
         let send = |Waiter(sender)| sender.send(SlotGuard { shard: Some(Arc::clone(shard)), key, result }).err();
-        // These slots are given back here and not by their guards, so that thousands of them cause no recursion.
+        // The slots of binds that have given up are returned here and not by dropping their guards, so that thousands
+        // of them cause no recursion.
         let undelivered = waiters.into_iter().filter_map(send).filter_map(|mut guard| guard.shard.take()).count();
         locked = shard.lock();
         if let Some(queue) = locked.queue(key) {
@@ -198,8 +200,8 @@ fn wake<'s>(shard: &'s SharedShard, mut locked: MutexGuard<'s, Shard>, key: Queu
     }
 }
 
-/// A fast hash is enough: the key of a name is a keyed hash already and that of an account is the directory's choice,
-/// so no client can aim at one shard.
+/// A fast hash is enough. The key of a name is already a keyed hash, and the directory chooses the ID of an account, so
+/// no client can target one shard.
 fn hash_of((account, source): QueueKey) -> u64 {
     let bits = u128::from_le_bytes(account.octets());
     let folded = (bits >> 64) as u64 ^ bits as u64 ^ source.map_or(0, |tag| u64::from(tag.0));
@@ -234,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_passes_to_the_next_bind_of_its_account() {
+    fn a_released_login_slot_passes_to_the_next_waiting_bind_of_the_same_account() {
         let slots = LoginSlots::default();
         let first = granted(&slots, 1, 1);
         assert_eq!(granted(&slots, 2, 1).result(), SlotResult::Alone, "another account");
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_success_wakes_all_waiting_binds_unless_a_rejection_came_first() {
+    fn a_slow_successful_login_releases_all_waiting_binds_of_the_account_unless_one_was_rejected_first() {
         for (is_refused, woken) in [(false, 10), (true, 1)] {
             let slots = LoginSlots::default();
             let [first, second] = [(); 2].map(|()| granted(&slots, 1, 2));
@@ -262,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn binds_that_arrive_just_after_the_first_login_of_a_slow_account_do_not_wait() {
+    fn binds_do_not_wait_just_after_the_slow_first_login_of_their_account_has_succeeded() {
         let slots = LoginSlots::default();
         slots.note_success(
             account(1),

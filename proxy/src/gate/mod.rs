@@ -1,8 +1,8 @@
 //! The gate in front of the directories: this process's store (the negative cache of failed binds), and the tasks,
 //! metrics and cluster around the core's decision about a bind.
 //!
-//! [`Presented::begin`] looks a bind up without waiting. Unless the store has the answer, it returns an [`Attempt`],
-//! whose steps the session performs.
+//! [`Presented::begin`] looks a bind up without waiting. Unless the negative cache has the answer, it returns an
+//! [`Attempt`], whose steps the session performs.
 //!
 //! Identical binds are coalesced (single-flight). One holds the *lease*, the right to send this name and password to
 //! the directory, and the others wait for its *verdict*. If that bind ends without a verdict, the lease passes to the
@@ -61,7 +61,7 @@ pub struct Gate {
     new_blocks: Mutex<Vec<NewBlock>>,
     unknown_changes: Mutex<UnknownChanges>,
     unsaved: Unsaved,
-    /// The start of the process, or the last removal of a hashing key.
+    /// The time since which no hashing key has been removed: the start of the process, or the last removal.
     has_all_keys_since: Mutex<ProcessTick>,
     clock: Clock,
     metrics: Arc<Metrics>,
@@ -94,12 +94,12 @@ impl Gate {
         })
     }
 
-    /// Returns the store of failed binds.
+    /// Returns the negative cache of failed binds.
     pub fn cache(&self) -> &Arc<BindCache<Waiter>> {
         &self.cache
     }
 
-    /// Returns the clock of the cluster, by which the store and the reports count.
+    /// Returns the cluster's clock, which the negative cache and the reports use.
     pub fn time(&self) -> &Arc<ClusterClock> {
         &self.time
     }
@@ -117,7 +117,8 @@ impl Gate {
         self.accounts.names_of(accounts)
     }
 
-    /// Returns the record by which the binds of this name are judged while its account cannot be read.
+    /// Returns the key of the failure record that is used to decide binds with this name while the account's state
+    /// cannot be read.
     pub fn record_key_without_read(&self, name: NameKey) -> RecordKey {
         self.accounts.record_key_without_read(self.cache(), name)
     }
@@ -154,7 +155,7 @@ impl Gate {
         flushed
     }
 
-    /// Counts and logs changes of the store, and gossips them to the other members.
+    /// Counts and logs changes of the negative cache, and gossips them to the other members.
     #[inline]
     pub fn publish(&self, effects: Vec<StoreEffect>) {
         if !effects.is_empty() {
@@ -170,7 +171,7 @@ impl Gate {
         }
     }
 
-    /// Notes that the store has changed, so that the state file is written again.
+    /// Notes that the negative cache has changed, so that the state file is written again.
     pub fn mark_dirty(&self) {
         self.unsaved.note(Urgency::Change);
     }
@@ -179,17 +180,18 @@ impl Gate {
         &self.unsaved
     }
 
-    /// Counts and logs changes of the store that came from another member.
+    /// Counts and logs changes of the negative cache that came from another member.
     pub fn on_peer_update(&self, effects: &[StoreEffect]) {
         self.mark_dirty();
         effects::count_and_log(&self.metrics, effects, effects::Origin::Cluster);
     }
 
-    /// Passes verdicts and leases on to the binds that waited for them.
+    /// Wakes the binds that waited for an identical bind, with the directory's answer or with the right to be sent
+    /// themselves (the lease).
     ///
-    /// If a client has gone when its lease comes, the lease goes to the next one, or all others would wait until their
-    /// timeout. This is a loop rather than recursion, because thousands may have given up while a directory did not
-    /// answer.
+    /// If a client has gone when its turn to send comes, the turn passes to the next waiting bind, or all others would
+    /// wait until their timeout. This is a loop rather than recursion, because thousands may have given up while a
+    /// directory did not answer.
     pub fn release(&self, released: Vec<(Waiter, Release)>) {
         let mut released = VecDeque::from(released);
         while let Some((waiter, release)) = released.pop_front() {

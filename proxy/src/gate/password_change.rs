@@ -39,8 +39,9 @@ impl PasswordChange {
     /// Returns whether cached failures were cleared. An unreadable result counts as a success, because clearing too
     /// much only costs attempts, whereas clearing too little rejects a correct password.
     pub fn answered(mut self, result: Option<u32>, now: ProcessTick) -> bool {
-        // Another proxy on the way says "unavailable" when it has lost the answer. After a referral, the client may
-        // repeat the change at the server that it names, without this proxy.
+        // The change may still take effect. Another proxy in between answers "unavailable" when it has lost the
+        // directory's answer. After a referral, the client may repeat the change at the referred server, without this
+        // proxy.
         self.is_under_way = matches!(result, Some(code::UNAVAILABLE | code::REFERRAL));
         let is_set = result.is_none_or(|result| result == code::SUCCESS);
         if is_set {
@@ -60,7 +61,8 @@ impl Drop for PasswordChange {
 }
 
 impl Gate {
-    /// Ends the failures of passwords that may have been set. Called once in each `interval`.
+    /// Clears the cached failures of passwords that may have been set by a change whose outcome is unknown. Called once
+    /// in each `interval`.
     pub fn follow_unknown_changes(&self, interval: Duration) {
         let effects = self.unknown_changes.lock().sweep(&self.cache, interval, self.time.now());
         self.publish(effects);

@@ -34,8 +34,8 @@ impl Coordinator for ServiceAccountCoordinator {
     fn time_since_flush(&self, name: &str) -> Option<Duration> {
         let Self(gate) = self;
         let now = gate.time().now();
-        // A flush is timestamped slightly in the future. The failure of an attempt before that time would be void, and
-        // would not keep the other members from trying.
+        // A flush is timestamped slightly in the future, so ignore it until then. The failure of an earlier attempt
+        // would count as flushed, and would not keep the other members from trying the password.
         let flushed_at = gate.cache().last_flush_of(name.as_bytes()).filter(|at| *at < now)?;
         Some(now.since(flushed_at))
     }
@@ -43,7 +43,7 @@ impl Coordinator for ServiceAccountCoordinator {
 
 fn report(gate: Arc<Gate>, mut lease: Attempt, name: String, password: Zeroizing<Vec<u8>>) -> Report {
     Box::new(move |upstream, result| {
-        // After any other result, the next member may try too.
+        // Cache only `invalidCredentials`. After any other result, the next member may try the password itself.
         if result == code::INVALID_CREDENTIALS {
             let outcome = Outcome::Verdict { verdict: Verdict::invalid_credentials(), upstream };
             lease.advance(&gate.present(name.as_bytes(), &password), StepResult::Answered(outcome));

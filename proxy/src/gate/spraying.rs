@@ -16,7 +16,7 @@ use crate::metrics::SprayMetrics;
 pub struct SprayWatch {
     /// Random for each process, and never stored or sent.
     key: Zeroizing<[u8; 32]>,
-    /// `None` without `spraying`.
+    /// The tables that detect password spraying. `None` if `spraying` is not configured.
     tables: Mutex<Option<Sprays>>,
     // These three fields mirror the state of the tables, so that most binds need neither the hash nor the lock.
     is_on: AtomicBool,
@@ -54,7 +54,7 @@ impl SprayWatch {
         self.is_on.load(Ordering::Relaxed)
     }
 
-    /// Returns false if no password is refused now.
+    /// Returns false if no password is currently being rejected as sprayed.
     pub fn may_refuse(&self, now: ProcessTick) -> bool {
         self.refuses.load(Ordering::Relaxed) && self.has_any(now)
     }
@@ -64,7 +64,7 @@ impl SprayWatch {
         self.with_hash(password, |tables, hash| tables.refuse(hash, bind, now))
     }
 
-    /// Counts a password that was wrong.
+    /// Counts an incorrect password for the detection of spraying.
     pub fn failed(&self, password: &[u8], bind: &ObservedBind<'_>, now: ProcessTick) {
         if self.with_hash(password, |tables, hash| tables.failed(hash, bind, now) == Insertion::Evicted) {
             self.metrics.evictions.inc();

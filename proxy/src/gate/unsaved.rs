@@ -1,4 +1,4 @@
-//! Tracks which changes of the store the state file lacks.
+//! Tracks which changes of the negative cache have not been written to the state file yet.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub enum Urgency {
     /// A login with a password that was already known-good. If a crash loses it, an earlier login is still known.
     Refresh,
-    /// Anything else, such as a failure or a flush.
+    /// Any change other than a repeated login, such as a failure or a flush.
     Change,
 }
 
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refresh_is_saved_only_when_it_is_due_or_together_with_a_change() {
+    fn a_repeated_login_is_saved_only_by_the_periodic_write_or_together_with_an_urgent_change() {
         let unsaved = Unsaved::default();
         unsaved.note(Refresh);
         assert_eq!([Change, Refresh, Refresh].map(|least| unsaved.take(least)), [None, Some(Refresh), None]);

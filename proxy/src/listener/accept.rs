@@ -189,7 +189,7 @@ mod tests {
     use crate::worker::tests::worker;
 
     #[test]
-    fn a_listener_counts_as_open_until_its_queued_clients_count_as_sessions() {
+    fn a_listener_counts_as_open_until_the_clients_in_its_accept_queue_have_become_sessions() {
         let options = tokio::runtime::LocalOptions::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build_local(options).unwrap();
         runtime.block_on(async {

@@ -38,7 +38,7 @@ impl BoundSocket {
     /// [`listen`], which would otherwise fail while clients from an earlier socket are connected.
     pub(super) fn reserve(&self, is_reserved: bool) {
         if let Self::Tcp(socket, _) = self {
-            // If this fails, the port is still bound.
+            // If setting the option fails, the port is still bound, so the error is ignored.
             let _ = socket2::SockRef::from(socket).set_reuse_address(!is_reserved);
         }
     }

@@ -40,7 +40,7 @@ pub enum AcceptedSocket {
     Unix(std::os::unix::net::UnixStream, Option<IpAddr>),
 }
 
-/// Updates the counts when a connection ends for any reason, even by a panic.
+/// Updates the connection counts when a connection ends for any reason, even by a panic.
 #[must_use]
 struct ConnectionGuard {
     worker: Rc<Worker>,
@@ -162,7 +162,7 @@ async fn establish(guard: &mut ConnectionGuard, socket: AcceptedSocket) -> Resul
     Ok(Established { transport, address: Some(ClientAddress::new(address, Some(client.port()))), announced })
 }
 
-/// Reads exactly the header from the stream, because a TLS handshake may follow.
+/// Reads exactly the PROXY header from the stream, and no more, because a TLS handshake may follow.
 async fn take_proxy_header(stream: &TcpStream, mode: ProxyProtocolMode) -> Result<Option<Ends>, End> {
     let mut peeked = vec![0_u8; proxy_protocol::MAX_HEADER_BYTES];
     let mut known = 0;

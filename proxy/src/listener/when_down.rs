@@ -18,7 +18,7 @@ pub struct Reopening {
 }
 
 impl Reopening {
-    /// Returns `None` for a listener that stays open.
+    /// Returns `None` for a listener that stays open while the directory is down.
     pub fn of(index: usize, listener: &Listener, socket: &BoundSocket) -> Option<Self> {
         let address = match socket {
             BoundSocket::Tcp(_, address) => Some(*address),

@@ -21,7 +21,7 @@ pub struct ClusterMetrics {
     pub ignored: IntGauge,
     /// Messages that were dropped because a queue was full.
     pub dropped: IntCounter,
-    /// Times that this member dropped its failures, because it had to raise its cluster time too far.
+    /// Times that this member discarded its cached failures, because its cluster clock had to jump too far forward.
     pub clock_jumps: IntCounter,
     pub lockouts_prevented: IntCounter,
     /// Errors while accepting connections from members.
@@ -106,12 +106,12 @@ impl ClusterMetrics {
         self.bytes[direction as usize].inc_by(length as u64);
     }
 
-    /// Counts a rejected connection or fact.
+    /// Counts a rejected cluster connection or gossiped cache update.
     pub fn rejected(&self, reason: ClusterRejection) {
         self.rejected[reason as usize].inc();
     }
 
-    /// Records how long a fact took to arrive.
+    /// Records how long a gossiped cache update took to arrive.
     pub fn propagated(&self, taken: Duration) {
         self.propagation.observe(taken);
     }
@@ -121,7 +121,7 @@ impl ClusterMetrics {
         self.syncs[result as usize].inc();
     }
 
-    /// Counts the result of a bind whose name is coordinated by another member.
+    /// Counts the result of asking a name's coordinating member for the right to send a bind (the lease).
     pub fn lease(&self, result: LeaseResult) {
         self.leases[result as usize].inc();
     }

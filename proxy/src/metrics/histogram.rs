@@ -17,7 +17,7 @@ use super::table::{Family, Kind};
 
 /// With more threads than this, some share a stripe, which only makes them slower.
 const STRIPES: usize = 8;
-/// The maximum number of bucket bounds of any histogram in the table, without `+Inf`.
+/// The maximum number of bucket bounds of any histogram in the table of metrics, without `+Inf`.
 const MAX_BOUNDS: usize = 14;
 
 thread_local! {
@@ -118,7 +118,8 @@ impl HistogramFamily {
         })
     }
 
-    /// Returns the histogram of these label values, which must be in the table's order.
+    /// Returns the histogram of these label values, which must be in the order in which the table of metrics lists the
+    /// labels.
     pub(super) fn with_label_values(&self, values: &[&str]) -> Histogram {
         debug_assert_eq!(values.len(), self.family.labels.len());
         let key = values.iter().map(|value| (*value).to_owned()).collect();

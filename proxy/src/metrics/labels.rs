@@ -27,7 +27,7 @@ macro_rules! closed_label {
     };
 }
 
-/// A type of the core whose values are those of a label.
+/// An enum of `bindproxy_core` whose variants are the values of a metric label.
 pub trait CoreLabel {
     /// The label text of every value, in the order of the discriminants.
     const LABELS: &'static [&'static str];
@@ -66,9 +66,9 @@ closed_label! {
         SprayRefused = "spray_refused",
         /// Rejected regardless of the password, because the guess limit has blocked its source.
         SourceBlocked = "source_stopped",
-        /// Without name and password.
+        /// A bind without name and password.
         Anonymous = "anonymous",
-        /// With any SASL mechanism. Always forwarded.
+        /// A bind with any SASL mechanism. It is always forwarded.
         Sasl = "sasl",
         /// No directory was available.
         Unavailable = "unavailable",
@@ -104,7 +104,7 @@ closed_label! {
     /// Whether an audit event was written or dropped.
     AuditResult {
         Written = "written",
-        /// The output did not take it, or its queue was full.
+        /// The audit output did not accept the event, or its queue was full.
         Dropped = "dropped",
     }
 }
@@ -124,7 +124,7 @@ closed_label! {
 }
 
 closed_label! {
-    /// The decision about a bind in shadow mode, which is forwarded in any case.
+    /// What the proxy would have done with a bind in shadow mode, which is forwarded in any case.
     Would {
         Refuse = "refuse",
         Forward = "forward",
@@ -257,7 +257,7 @@ impl UpstreamResult {
     pub(super) const fn counted(self, operation: Operation) -> Self {
         match (operation, self) {
             (Operation::Bind, result) => result,
-            // Neither has a response, so success means that the request was sent.
+            // Unbind and abandon have no response, so success means that the request was sent.
             (Operation::Unbind | Operation::Abandon, _) => Self::Success,
             (_, Self::InvalidCredentials) => Self::Other,
             (Operation::Extended, result) => result,
@@ -323,7 +323,7 @@ closed_label! {
         PasswordChanged = "password_changed",
         /// Removed by an administrator.
         Flushed = "flushed",
-        /// A suspect server rejected the password, and turned out to reject correct passwords.
+        /// The failure came from a server that turned out to reject correct passwords.
         UpstreamSuspect = "upstream_distrusted",
     }
 }
@@ -361,9 +361,9 @@ closed_label! {
     MemberProblem {
         /// The member is listed or was met before, and is unreachable.
         Missing = "missing",
-        /// Its protective settings or secrets differ.
+        /// The member's protection settings or secrets differ from this member's.
         Different = "different",
-        /// It was removed, and has connected again.
+        /// The member was removed from the cluster, and has connected again.
         Removed = "removed",
     }
 }
@@ -373,9 +373,9 @@ closed_label! {
     PeerState {
         /// Connected in both directions.
         Alive = "alive",
-        /// A connection is missing.
+        /// The connection to or from the member is missing.
         Suspect = "suspect",
-        /// It announced that it leaves.
+        /// The member has announced that it is leaving.
         Left = "left",
     }
 }
@@ -383,7 +383,7 @@ closed_label! {
 closed_label! {
     /// The completeness of a member's state when it began to serve.
     Completeness {
-        /// It had received the state of the other members.
+        /// The member had received the state of the other members.
         True = "true",
         /// The time limit for joining passed first.
         False = "false",
@@ -429,15 +429,15 @@ closed_label! {
     MessageKind {
         /// A greeting, or its rejection.
         Hello = "hello",
-        /// Newly learned facts.
+        /// Gossip with new cache updates, such as failed binds.
         Facts = "facts",
         /// The complete state, for a member that joins.
         Snapshot = "snapshot",
         /// The comparison of two members' states.
         Sync = "sync",
-        /// Leases for binds.
+        /// Requests and grants of the right to send a bind, so that only one member sends identical binds.
         Lease = "lease",
-        /// The check that all facts have been received.
+        /// The check that another member has received all updates sent so far.
         Barrier = "barrier",
         /// Queries of the admin API.
         Query = "query",
@@ -449,13 +449,13 @@ closed_label! {
         Searches = "searches",
         /// The addresses of further members.
         Introductions = "introductions",
-        /// A kind of a later version, which is skipped.
+        /// A message kind of a later version, which is skipped.
         Unknown = "unknown",
     }
 }
 
 closed_label! {
-    /// The reason for rejecting a connection or facts.
+    /// The reason for rejecting a cluster connection or gossiped cache updates.
     ClusterRejection {
         /// No certificate, or one that does not chain to `cluster.caFile`.
         Auth = "auth",
@@ -467,9 +467,9 @@ closed_label! {
         Malformed = "malformed",
         /// A different `cluster.name`.
         Cluster = "cluster",
-        /// Facts under a hash key that this member does not have.
+        /// Cache updates hashed with a key that this member does not have.
         Key = "key",
-        /// Facts with a time in the future.
+        /// Cache updates with a time in the future.
         Future = "future",
         /// Too many connections.
         Limit = "limit",
@@ -482,7 +482,7 @@ closed_label! {
     /// The result of comparing states with another member.
     SyncResult {
         Same = "same",
-        /// Something was missing on one side.
+        /// One of the two members lacked something that the other had.
         Differed = "differed",
     }
 }
@@ -523,7 +523,7 @@ closed_label! {
         Idle = "idle",
         /// In use by a session.
         Busy = "busy",
-        /// In use by the sessions of one identity.
+        /// Shared by several sessions that are logged in with the same identity.
         Shared = "shared",
     }
 }

@@ -52,7 +52,7 @@ pub const REVISION: &str = match option_env!("BINDPROXY_REVISION") {
 
 #[derive(Clone, Debug)]
 pub struct CacheMetrics {
-    /// Remembered failed binds.
+    /// The number of cached failed binds.
     pub entries: IntGauge,
     /// `cache.maxEntries`.
     pub capacity: IntGauge,

@@ -38,7 +38,7 @@ impl ProcessMetrics {
         }
     }
 
-    /// Reads the current values. A value that cannot be read stays unchanged.
+    /// Reads the current values of the process metrics. A value that cannot be read stays unchanged.
     pub(super) fn refresh(&self) {
         if let Some(stat) = Stat::read() {
             let grown = stat.cpu_ticks / TICKS_PER_SECOND - self.cpu.get();
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_memory_field_is_matched_by_its_whole_key() {
+    fn a_memory_field_of_proc_status_is_found_by_its_full_name() {
         let status = "Name:\tx\nVmSize:\t  2048 kB\nVmRSS:\t    64 kB\n";
         assert_eq!(status_kib(status, "VmRSS:"), Some(64.0));
         assert_eq!(status_kib(status, "VmSwap:"), None);

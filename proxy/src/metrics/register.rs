@@ -1,4 +1,4 @@
-//! Registers the metrics of the table, so that each name and label is written only once.
+//! Registers the metrics listed in `table.rs`, so that each name and label is written only once.
 
 use prometheus::core::Collector;
 use prometheus::{CounterVec, GaugeVec, IntCounterVec, IntGaugeVec, Opts, Registry};

@@ -7,7 +7,7 @@ use super::labels::{CoreLabel as _, Origin, SearchLookup};
 use super::register::Registrar;
 use super::table;
 
-/// Cheap to clone.
+/// The metrics of the search cache. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct SearchCacheMetrics {
     pub bytes: IntGauge,

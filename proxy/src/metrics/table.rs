@@ -66,7 +66,8 @@ const TIMED_OP: Label = closed("op", TimedOperation::LABELS);
 const REQUEST_SECONDS: &[f64] = &[1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 1e-3, 5e-3, 2.5e-2, 0.1, 0.5, 2.0, 10.0];
 /// A directory needs at least a fraction of a millisecond.
 const UPSTREAM_SECONDS: &[f64] = &[2.5e-4, 1e-3, 2.5e-3, 1e-2, 5e-2, 0.25, 1.0, 2.5, 10.0];
-/// Buckets from the latency of a message within one network up to a repair by anti-entropy.
+/// Histogram buckets for the delay of gossip: from the latency of a message within one network up to the time until a
+/// periodic comparison between members repairs a lost message.
 const PROPAGATION_SECONDS: &[f64] = &[1e-3, 2e-3, 5e-3, 1e-2, 2e-2, 5e-2, 0.1, 0.5, 2.0, 10.0];
 
 macro_rules! families {

@@ -9,7 +9,7 @@ fn names(prefix: &str, count: usize) -> Vec<String> {
     (0..count).map(|index| format!("{prefix}{index}")).collect()
 }
 
-/// Returns the samples of a rendering, by name with labels.
+/// Parses rendered metrics, and returns each sample's value by its name and labels.
 fn samples(text: &str) -> BTreeMap<String, f64> {
     let lines = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     lines
@@ -189,9 +189,10 @@ fn operations_are_recognised_by_their_tag() {
     assert_eq!(Operation::from_tag(0x62), Operation::Unbind);
 }
 
-/// Checks that the rendering has the names, kinds, labels and closed values of the table.
+/// Checks that the rendered metrics have the names, kinds, labels and fixed label values that the table of metrics
+/// declares.
 #[test]
-fn rendering_agrees_with_the_table() {
+fn rendered_metrics_match_their_declarations_in_the_metrics_table() {
     let (listeners, upstreams) = (names("l", 2), names("u", 2));
     let metrics = Metrics::new(&listeners, &upstreams);
     exercise(&metrics, &listeners, &upstreams);

@@ -28,7 +28,7 @@ pub struct UpstreamMetrics {
     pub idle: IntGauge,
     /// Connections in use by a session.
     pub busy: IntGauge,
-    /// Connections in use by the sessions of one identity.
+    /// Connections shared by several sessions that are logged in with the same identity.
     pub shared: IntGauge,
     pub shared_sessions: IntGauge,
     /// Messages that answer no request. One counter for all upstreams.
@@ -38,7 +38,8 @@ pub struct UpstreamMetrics {
 
 #[derive(Debug)]
 struct Counters {
-    /// By operation, then by result. Results that share a series share a counter.
+    /// The request counters, indexed by operation and then by result. Results that are reported in the same series
+    /// share a counter.
     requests: Vec<Vec<IntCounter>>,
     durations: Vec<Histogram>,
     connect_failures: Vec<IntCounter>,

@@ -1,4 +1,4 @@
-//! Answers of DNS as plain values.
+//! DNS answers as plain values.
 
 use std::time::Duration;
 

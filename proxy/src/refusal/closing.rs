@@ -20,7 +20,7 @@ pub enum End {
     ResetInHandshake,
     /// A connection from outside `trustedCIDRs` has ended without a byte, as a probe does.
     LeftUntrusted,
-    /// The process stops, and has logged that.
+    /// The process is shutting down, which it has already logged.
     Drain,
     Panic,
     /// The directory has not answered a request.
@@ -30,7 +30,8 @@ pub enum End {
     Explained(Closing, String),
 }
 
-/// Each row: the label of the metric, the notice of disconnection, and the cause with its fix.
+/// Defines the reasons for closing a connection. Each row has the label of the metric, the notice of disconnection, and
+/// the cause with its fix.
 macro_rules! closings {
     ($($name:ident: $reason:ident, $notice:expr, $cause:literal;)+) => {
         /// The reason why the proxy closes a connection.
@@ -193,7 +194,7 @@ impl End {
         Some(build::notice_of_disconnection(code, text))
     }
 
-    /// Counts the end, and logs it if the proxy has caused it.
+    /// Counts the end of the connection, and logs it if the proxy has caused it.
     pub fn record(&self, metrics: &ListenerMetrics, client: Client<'_>) {
         self.log(client);
         self.count(metrics);

@@ -7,7 +7,7 @@ use bindproxy_core::decision::step::RefusalReason;
 
 use super::throttles::{Client, Throttles};
 
-/// Each row: the cause with its fix.
+/// Defines the reasons for these rejections. Each row has the cause and its fix, for the log.
 macro_rules! denials {
     ($($name:ident: $cause:literal;)+) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,8 @@ denials! {
 }
 
 impl Denial {
-    /// Returns `None` if the answer is one that the directory has given to this password.
+    /// Returns why the proxy rejected a bind by its own rules, or `None` if it only repeated the directory's answer to
+    /// this password.
     pub fn of_bind(reason: RefusalReason) -> Option<Self> {
         match reason {
             RefusalReason::StillWrong | RefusalReason::Coalesced => None,

@@ -4,7 +4,7 @@ use super::throttles::{Client, Throttles};
 use super::unanswered::is_outage_code;
 use crate::codec::{build, code, oid};
 
-/// Each row: the result code, the text for the client, and the cause with its fix.
+/// Defines the proxy's own errors. Each row has the result code, the text for the client, and the cause with its fix.
 macro_rules! refusals {
     ($($name:ident: $code:ident, $told:literal, $cause:literal;)+) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]

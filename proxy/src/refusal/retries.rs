@@ -15,7 +15,7 @@ use super::throttles::Client;
 const ATTEMPTS: u32 = 4;
 const WITHIN: Duration = Duration::from_millis(500);
 
-/// The latest run of silent connections from one address to one listener.
+/// The latest series of connections from one address to one listener that closed without sending a byte.
 pub(super) struct Retries(Mutex<Option<Run>>);
 
 struct Run {

@@ -15,7 +15,7 @@ pub struct Client<'a> {
     pub now: ProcessTick,
 }
 
-/// One throttle for each cause.
+/// One log rate limit for each cause of rejection.
 pub(super) struct Throttles<const CAUSES: usize>([LogThrottle; CAUSES]);
 
 impl<const CAUSES: usize> Throttles<CAUSES> {

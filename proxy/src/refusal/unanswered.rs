@@ -1,13 +1,14 @@
 //! The requests for which the proxy has no answer from the directory.
 //!
-//! Their clients are disconnected, as they would be by a directory that fails. Many applications take any result for an
-//! answer: after `unavailable` (52), a synchronization job deletes the users that it has not received. Only a bind can
-//! be given such a result, and only with `whenDown: Answer`.
+//! The clients of unanswered requests are disconnected, as they would be by a directory that fails. Many applications
+//! treat any result code as a complete answer: after `unavailable` (52), a synchronization job deletes the users that
+//! it has not received. Only a bind can be given such a result, and only with `whenDown: Answer`.
 
 use super::throttles::{Client, Throttles};
 use crate::codec::{build, code, op};
 
-/// Each row: the result code and the text for a bind with `whenDown: Answer`, and the cause with its fix.
+/// Defines the reasons why a request gets no answer. Each row has the result code and the text for a bind with
+/// `whenDown: Answer`, and the cause with its fix.
 macro_rules! causes {
     ($($name:ident: $code:ident, $told:literal, $cause:literal;)+) => {
         /// The reason why a request gets no answer.

@@ -74,7 +74,7 @@ impl Choice {
     }
 }
 
-/// Opens a connection to `target` within `limit`, up to the place where the client's bytes begin.
+/// Opens a connection to `target` within `limit`, and prepares it so that the client's bytes can be sent next.
 pub(super) async fn connect(
     dialer: &Dialer,
     targets: &Targets,

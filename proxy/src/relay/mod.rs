@@ -29,7 +29,7 @@ use crate::metrics::{Metrics, RelayMetrics};
 pub struct Relay {
     name: Arc<str>,
     metrics: RelayMetrics,
-    /// Replaced by a reload. A session keeps the targets that it started with.
+    /// The servers to which the relay connects. A reload replaces them, but a session keeps those that it started with.
     targets: ArcSwap<Targets>,
     /// The number of clients so far.
     clients: AtomicU64,
@@ -49,7 +49,8 @@ impl Relay {
     }
 }
 
-/// The relays that the listeners use. Only a restart can change which ones these are, because it changes listeners.
+/// The relays that the listeners use. Only a restart can change which ones these are, because only a restart can change
+/// the listeners.
 #[derive(Default)]
 pub struct Relays(Vec<Arc<Relay>>);
 

@@ -22,7 +22,7 @@ const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(60);
 enum Outcome {
     /// Both sides have finished, or the connection was idle for too long.
     Regular(End),
-    /// The process stops.
+    /// The process is shutting down.
     Cut,
     ClientBroke(io::Error),
     TargetBroke,
@@ -86,7 +86,8 @@ impl RelaySession<'_> {
         match self.handle.take_command() {
             Some(Command::CloseIdle) => return Poll::Ready(Outcome::Regular(Closing::RelayIdle.into())),
             Some(Command::Close) => return Poll::Ready(Outcome::Cut),
-            // The remaining commands concern LDAP, or wait for a pause between two requests, which a relay cannot see.
+            // The remaining commands for sessions apply only to LDAP, or wait for a pause between two requests, which a
+            // relay cannot see.
             Some(
                 Command::Drain
                 | Command::CloseAged

@@ -22,11 +22,11 @@ pub(super) struct Target {
     pub(super) tls: Option<TargetTls>,
     /// Lower values are tried first.
     pub(super) priority: u32,
-    /// The share among equal priorities.
+    /// The target's share of the clients, among targets of equal priority.
     pub(super) weight: u32,
     pub(super) hash: UpstreamHash,
     pub(super) metrics: RelayTargetMetrics,
-    /// Survives a reload.
+    /// The target's health, which survives a reload.
     pub(super) state: Arc<Mutex<State>>,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct State {
 }
 
 impl Target {
-    /// Returns the facts that decide the place of this target in the order.
+    /// Returns the properties that decide this target's place in the order in which targets are tried.
     pub(super) fn candidate(&self) -> Candidate {
         Candidate {
             priority: self.priority,
@@ -75,7 +75,8 @@ impl Target {
             Ok(()) => ProbeResult::Serves,
             // A lack of file descriptors says nothing about the target's health.
             Err(ConnectError::NoDescriptor { .. }) => return,
-            // After a timeout, every other client would have to wait just as long for this target.
+            // A timeout marks the target as down at once, because every other client would have to wait just as long
+            // for it.
             Err(
                 ConnectError::Timeout(_)
                 | ConnectError::Tls(TlsFault::Silent(_))

@@ -14,7 +14,7 @@ use crate::directory_server::target::{TargetAddress, TargetTls};
 use crate::metrics::Metrics;
 use crate::upstream::select::{self, Candidate};
 
-/// A relay that cannot work on this host. Nothing has changed.
+/// The error for a relay that cannot work on this host. The running configuration is unchanged.
 #[derive(Debug, Error)]
 #[error("{field}: {cause}; {remedy}")]
 pub struct RelayError {

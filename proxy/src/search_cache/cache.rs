@@ -19,9 +19,9 @@ use crate::config::SealedClients;
 use crate::metrics::labels::Origin;
 use crate::metrics::{SearchCacheMetrics, SearchRuleMetrics};
 
-/// A sweep visits this many slots before it releases the store's lock for the workers.
+/// A sweep for outdated answers visits this many cache slots before it releases the cache's lock for the workers.
 const SLOTS_PER_LOCK: u32 = 256;
-/// The maximum number of slots that one sweep visits.
+/// The maximum number of cache slots that one sweep for outdated answers visits.
 const MAX_SLOTS_PER_SWEEP: u32 = 128 * SLOTS_PER_LOCK;
 
 /// What the cache needs of the cluster, which this module may not import.
@@ -45,7 +45,7 @@ pub struct SearchCache {
 
 pub(super) struct Active {
     pub(super) rule_set: RuleSet,
-    /// In the order of the rules.
+    /// The metrics of each search cache rule, in the order of the rules.
     pub(super) metrics: Vec<SearchRuleMetrics>,
 }
 
@@ -106,7 +106,8 @@ impl SearchCache {
         self.change(active.rule_set.id, ChangeScope::FlushedName(bucket), Duration::ZERO);
     }
 
-    /// Notes traffic under a SASL security layer. Returns true if it counts as a write.
+    /// Notes traffic under a SASL security layer, which the proxy cannot read. Returns true if the traffic counts as a
+    /// write for the search cache.
     pub fn sealed_traffic(&self) -> bool {
         match self.active.load().as_ref().map(|active| active.rule_set.config.sealed_clients) {
             Some(SealedClients::MayWrite) => {
@@ -117,8 +118,9 @@ impl SearchCache {
         }
     }
 
-    /// Applies a change that may go on for `lasting`, and tells the other members. A member without rules does that too,
-    /// because the others may have a newer configuration.
+    /// Removes the cached answers that a directory change affects, and tells the other members. The change may still be
+    /// in progress for `lasting`. A member without search cache rules tells the others too, because they may have a
+    /// newer configuration.
     pub(super) fn change(&self, rule_set: RuleSetId, scope: ChangeScope, lasting: Duration) {
         let now = self.surroundings.now();
         let change = Change { rule_set, scope, until: now.after(lasting + self.surroundings.clocks_apart()) };

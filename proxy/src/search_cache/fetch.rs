@@ -17,7 +17,8 @@ use crate::codec::frame::Peek;
 use crate::codec::search_request::SearchRequest;
 use crate::metrics::labels::{Origin, SearchLookup};
 
-/// Answers that are being recorded may take `maxBytes` divided by this, in addition to the cache itself.
+/// Search answers that are still being received may use up to `maxBytes` divided by this number, in addition to the
+/// cache itself.
 const RECORDING_BYTES_DIVISOR: u32 = 16;
 
 /// A search that matches a rule.
@@ -42,7 +43,7 @@ pub enum Lookup {
     /// Look up again when an identical search has ended. An error means that the other search was dropped before its
     /// answer.
     Wait(oneshot::Receiver<()>),
-    /// Ask the directory.
+    /// Ask the directory, and do not cache its answer.
     Bypass,
 }
 
@@ -90,7 +91,7 @@ pub struct Fetch {
     question: CacheQuery,
     began: Tick,
     flight: Option<FlightId>,
-    /// `None` once it is clear that the answer is not kept.
+    /// The answer received so far. `None` once it is clear that the answer will not be cached.
     recording: Option<Recording>,
     /// This recording's share of the cache's `recorded_bytes`.
     bytes: usize,

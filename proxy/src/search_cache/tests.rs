@@ -73,7 +73,7 @@ impl Member {
         matches!(self.look_up(search), Lookup::Hit(_))
     }
 
-    /// Entries arrive in two pieces.
+    /// Feeds a search's answer to the cache. Each entry arrives in two pieces.
     fn answer(&self, search: &[u8], entries: &[Vec<u8>], last: &[u8]) {
         let Lookup::Miss(mut fetch) = self.look_up(search) else { return };
         for entry in entries {
@@ -188,7 +188,7 @@ fn a_write_removes_the_cached_answers_that_it_may_have_changed() {
 }
 
 #[test]
-fn an_unanswered_write_keeps_suspending_caching_across_a_reload() {
+fn caching_stays_suspended_after_a_reload_while_a_write_is_unanswered() {
     let member = Member::new();
     drop(member.write(&request::modify(GROUPS, &[])));
     member.use_key(2);

@@ -33,12 +33,14 @@ impl Write {
     pub fn of(cache: &Arc<SearchCache>, request: &[u8], peek: &Peek) -> Option<Self> {
         let entry = match peek.op {
             op::ADD_REQUEST | op::MODIFY_REQUEST => entry_of(request, peek),
-            // Directories also take the old name out of groups, wherever those are.
+            // A delete or rename may affect any cached answer, because directories also remove the old name from groups
+            // anywhere in the tree.
             op::DELETE_REQUEST | op::MODIFY_DN_REQUEST => None,
             op::EXTENDED_REQUEST => match extended::parse_request(request, peek).map(|read| (read.oid, read.value)) {
                 Ok((oid::WHO_AM_I | oid::CANCEL, _)) => return None,
                 Ok((oid::PASSWORD_MODIFY, value)) => extended::password_modify_user(value),
-                // For example the end of a transaction (RFC 5805), which carries out writes that were answered before.
+                // Any other extended operation may change anything. An example is the end of a transaction (RFC 5805),
+                // which carries out writes that were answered before.
                 Ok(_) | Err(_) => None,
             },
             _ => return None,
@@ -50,7 +52,8 @@ impl Write {
         Some(Self { cache: cache.clone(), rule_set, scope, outcome: Outcome::Unknown })
     }
 
-    /// Removes what the write may have changed. Returns true if the writer's answer must wait for the other members.
+    /// Removes the cached answers that the write may have changed. Returns true if the response to the client must wait
+    /// until the other members have been told.
     pub fn finish(mut self, result: Option<u32>) -> bool {
         self.outcome = match result {
             // Problems with the protocol, attributes, names, rights and the update itself (RFC 4511 appendix A.2).

@@ -1,4 +1,4 @@
-//! Keeps the member's [`Readiness`] up to date, so that a probe never waits for another member.
+//! Keeps the member's [`Readiness`] up to date, so that a readiness probe never waits for another member.
 
 use std::sync::Arc;
 use std::time::Duration;

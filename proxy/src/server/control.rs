@@ -107,7 +107,8 @@ impl Control {
     }
 }
 
-/// Removes expired entries from both caches and old keys of tickets, on the control thread so that no worker is delayed.
+/// Removes expired entries from the negative cache and the search cache, and old keys of TLS session tickets. It runs
+/// on the control thread, so that no worker is delayed.
 async fn sweep_store(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     let heartbeat = shared.status.heartbeat("control", shared.clock.now());
     let cache = shared.metrics.cache();

@@ -13,10 +13,10 @@ use crate::directory_server::connection::connect::Dialer;
 use crate::upstream::check::refresh;
 use crate::worker::settings::Settings;
 
-/// The longest time until an upstream that a reload has added is noticed.
+/// The longest time until DNS discovery notices an upstream that a reload has added.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Waits for the first lookups, so that the first client finds a server.
+/// Waits for the first DNS lookups, so that the first client finds a server.
 pub(super) fn at_start(settings: Arc<Settings>, clock: Clock) -> std::io::Result<Arc<Settings>> {
     if settings.config.upstreams.iter().all(|upstream| upstream.discover.is_none()) {
         return Ok(settings);

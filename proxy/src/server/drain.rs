@@ -25,8 +25,8 @@ impl Server {
         self.shared.order_all(&Order::StopAccepting);
         let times = DrainTimes::of(timeout, self.shared.gate.cluster().is_some());
         let deadline = self.shared.clock.now().after(times.clients);
-        // Do this before clients are disconnected: they reconnect to other members, which would otherwise forward
-        // failed binds that only this member has cached.
+        // Send the cached failures to the other members before clients are disconnected. The clients reconnect to those
+        // members, which would otherwise forward failed binds that only this member has cached.
         self.hand_over(times.hand_over);
         while self.shared.has_open_listener() && self.shared.clock.now() < deadline {
             std::thread::sleep(SHORT_POLL);

@@ -11,9 +11,10 @@ use crate::admin::LAST_ANSWERS;
 const HAND_OVER: Duration = Duration::from_secs(1);
 /// Time for sessions to send a notice of disconnection after the clients' deadline.
 const NOTICE_TIME: Duration = Duration::from_millis(1_200);
-/// Time for the other members to receive the rest and the announcement that this member leaves.
+/// Time for the other members to receive the remaining cache updates and the announcement that this member leaves.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
-/// The longest time for handing the statistics over. They get only what the other parts have not used.
+/// The longest time for handing the statistics over to another member. This step gets only the time that the other
+/// parts of the drain have not used.
 pub(super) const STATISTICS_TIME: Duration = Duration::from_secs(8);
 
 /// The longest time that each part of a drain may take.
@@ -23,9 +24,9 @@ pub(super) struct DrainTimes {
     pub hand_over: Duration,
     /// From the start of the drain until outstanding requests are cut off.
     pub clients: Duration,
-    /// Afterwards, for notices of disconnection.
+    /// The time after the clients' deadline, for sending notices of disconnection.
     pub notices: Duration,
-    /// Afterwards, for leaving the cluster.
+    /// The time after the notices of disconnection, for leaving the cluster.
     pub goodbye: Duration,
 }
 

@@ -72,8 +72,8 @@ pub(super) async fn open_when_joined(shared: Arc<Shared>, api: Arc<Api>, opening
     {
         tracing::error!("the cluster thread does not respond, opening the listeners without it");
     }
-    // Compare the members before opening the listeners. Otherwise, this member would not know of an active bypass, and
-    // would reject its first binds.
+    // Compare settings with the other members before opening the listeners. Otherwise, this member would not know that
+    // an administrator has bypassed the protection, and would reject its first binds.
     tokio::join!(api.compare_members(), shared.statistics.restore_saved_counts());
     if shared.status.is_draining() {
         return;

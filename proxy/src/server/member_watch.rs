@@ -1,5 +1,5 @@
-//! Compares the members regularly, publishes the result, and keeps the members, the bypass, and the sign-outs from the
-//! status page across a restart.
+//! Regularly compares the settings of the cluster's members, and publishes the result. Saves across a restart the list
+//! of members, an administrator's bypass of the protection, and the sign-outs from the status page.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -24,7 +24,8 @@ const BYPASS_FILE: &str = "-bypass.json";
 const SPENT_TOKENS_FILE: &str = "-sign-outs.json";
 const TICK: Duration = Duration::from_millis(500);
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
-/// Pods ask each other only for a bypass or sign-out that they may have missed, which a new connection triggers anyway.
+/// The interval between comparisons on Kubernetes. It can be long: pods ask each other only for a protection bypass or
+/// a status page sign-out that they may have missed, and a new connection between them triggers that anyway.
 const INTERVAL_AMONG_PODS: Duration = Duration::from_secs(60);
 
 pub(super) struct MemberWatch {
@@ -38,12 +39,12 @@ pub(super) struct MemberWatch {
 #[serde(rename_all = "camelCase")]
 struct SavedBypass {
     number: u64,
-    /// In seconds since 1970, or 0 after `--end`.
+    /// The end of the protection bypass, in seconds since 1970, or 0 if it was ended with `--end`.
     until: u64,
 }
 
 impl MemberWatch {
-    /// Resumes a bypass that has not ended yet, and restores the sign-outs.
+    /// Resumes a protection bypass that has not ended yet, and restores the sign-outs from the status page.
     pub(super) fn open(shared: &Arc<Shared>, config: &Config) -> Arc<Self> {
         shared.spent_tokens.merge(read(config, SPENT_TOKENS_FILE), shared.clock.since_1970());
         let saved: SavedBypass = read(config, BYPASS_FILE);

@@ -130,7 +130,7 @@ impl Server {
             })
             .collect();
         let workers = start_workers(&shared, &settings, workers)?;
-        // Stops the workers when something below fails.
+        // Stops the workers if a later step of the startup fails.
         let stop = |_: &StartError| shared.order_all(&Order::Stop);
         let (stop_control, stopped) = oneshot::channel();
         let shown = shown_addresses(&loaded.config.listeners, &addresses);

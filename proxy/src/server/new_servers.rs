@@ -1,10 +1,10 @@
 //! Asks the directory servers of a changed configuration whether one of them can take over.
 //!
-//! All pods load a change at once, so one typo in `host` would end all logins. This check shares nothing with the
-//! servers in use: no limit, health, metric or cached address.
+//! All pods load a change at once, so one typo in `host` would end all logins. The check of the new servers shares
+//! nothing with the servers in use: no limit, health, metric or cached address.
 //!
-//! The check is the regular health check. However, the service account logs in only if no server passes anonymously, and
-//! only at a server of the same directory, so that a mistyped host does not get the password.
+//! The new servers get the regular health check. However, the service account logs in only if no server passes the
+//! check anonymously, and only at a server of the same directory, so that a mistyped host does not get the password.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +50,8 @@ impl Servers {
     }
 }
 
-/// The error describes the servers' faults. It quotes no text from a directory, because `/configz` needs no token.
+/// The result of checking the new servers. The error says why they failed. It quotes no text from a directory, because
+/// `/configz` needs no token.
 pub(super) type Answer = Result<(), String>;
 
 /// Returns as soon as one server has passed a health check.
@@ -79,8 +80,8 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
             Obstacle::ShowsNoEntries { priority, target, view } => hiding.push((priority, target, view)),
         }
     }
-    // One login at a time: if a success elsewhere cancelled a login, the directory would count its failure, but the
-    // proxy would not cache it.
+    // Log in at one server at a time. If a success at another server canceled a login in flight, the directory would
+    // count its failure, but the proxy would not cache it.
     hiding.sort_by_key(|(priority, target, _)| (*priority, target.name.clone()));
     for (_, target, view) in &hiding {
         let service_account = trial.service_account(&change, &question.metrics);
@@ -150,8 +151,8 @@ impl Question<'_> {
         Err(vec![obstacle])
     }
 
-    /// Checks a server anonymously. Returns its view if only the service account can distinguish it from an empty
-    /// server.
+    /// Checks a server anonymously. Returns what the check has seen if only the service account can distinguish it from
+    /// an empty server.
     async fn ask_anonymously(&self, target: &Arc<Target>) -> Result<Option<View>, String> {
         let (root, view) =
             check::inspect(&self.dialer, target, self.present, None, self.limit()).await.map_err(|error| {
@@ -206,7 +207,7 @@ impl Question<'_> {
         }
     }
 
-    /// Returns what the regular check sees as the service account, if the server is already in use.
+    /// If the server is already in use, returns what its regular health check sees as the service account.
     fn standby_view(&self, target: &Target) -> Option<View> {
         let standby = self.present.iter().find(|it| it.endpoint == target.endpoint)?;
         let mut views = standby.state.addresses.listed().into_iter().filter_map(|it| it.health().view().cloned());
@@ -215,8 +216,9 @@ impl Question<'_> {
         })
     }
 
-    /// Returns why a server with this view cannot authenticate the users of the working servers. Their last answers count
-    /// even if they are down, or an outage would let an empty replica in.
+    /// Returns why a new server with these health check results cannot authenticate the users of the working servers.
+    /// The last answers of the working servers count even if they are down, or an empty replica would be accepted
+    /// during an outage.
     fn difference(&self, view: &View) -> Option<String> {
         let addresses = self.working.iter().flat_map(|server| server.state.addresses.listed());
         let views: Vec<View> = addresses.filter_map(|address| address.health().answered_view().cloned()).collect();

@@ -1,4 +1,5 @@
-//! A Unix socket at which the proxy's own user asks for a reload, with one JSON document in each direction.
+//! A Unix socket through which the system user that runs the proxy can request a reload, with one JSON document in each
+//! direction.
 //!
 //! `systemctl reload` cannot rely on the admin port. Its token or its address may be the very thing that has changed,
 //! and without a token it refuses requests to an address that is not loopback.
@@ -17,7 +18,8 @@ use tokio::net::{UnixListener, UnixStream};
 
 use crate::admin::Reload;
 
-/// The systemd unit sets it for `run` and `reload`.
+/// The environment variable with the path of the reload socket. The systemd unit sets it for the `run` and `reload`
+/// commands.
 pub(crate) const VARIABLE: &str = "BINDPROXY_RELOAD_SOCKET";
 
 const MAX_REQUEST_BYTES: u64 = 1_024;
@@ -55,7 +57,7 @@ fn listen(path: &Path) -> io::Result<UnixListener> {
 async fn serve(listener: UnixListener, reloader: Arc<dyn Reload>) {
     loop {
         match listener.accept().await {
-            // The client reports an exchange that fails.
+            // A failed exchange is ignored here, because the `reload` command reports it.
             Ok((stream, _)) => drop(tokio::time::timeout(EXCHANGE_TIMEOUT, answer(stream, reloader.clone())).await),
             Err(_) => tokio::time::sleep(PAUSE_AFTER_FAULT).await,
         }

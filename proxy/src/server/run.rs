@@ -25,8 +25,8 @@ pub enum RunError {
     StaleStateFile { path: String, error: String },
 }
 
-/// Runs the proxy with the configuration in `files` until SIGTERM, SIGINT or its retirement, then drains it. SIGHUP
-/// reloads the configuration. `log` is `None` if the command line sets the log level.
+/// Runs the proxy with the configuration in `files` until SIGTERM, SIGINT or the member's retirement from its cluster,
+/// then drains it. SIGHUP reloads the configuration. `log` is `None` if the command line sets the log level.
 pub fn run(
     files: &[PathBuf],
     overrides: &Overrides,

@@ -20,7 +20,7 @@ use crate::status_page::StatusPage;
 use crate::worker::settings::Settings;
 use crate::worker::{Message, Shared};
 
-/// The name of its sessions in metrics and logs.
+/// The listener name under which the status page's LDAP sessions appear in metrics and logs.
 const NAME: &str = "status-page";
 
 /// A running status page. It ends when `_stop` is dropped.
@@ -62,8 +62,8 @@ fn connector(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) -> impl Fn(I
         require_tls: false,
         proxy_protocol: None,
         relay: None,
-        // Enforce even while the other listeners are in shadow mode, so that a wrong password that is repeated on the
-        // page costs only one failure at the directory.
+        // Enforce even while the other listeners are in shadow mode, so that an incorrect password that is repeated on
+        // the page costs only one failure at the directory.
         cache_mode: Some(CacheMode::Enforce),
         // The page tells its visitor why the login has failed.
         when_down: WhenDown::Answer,

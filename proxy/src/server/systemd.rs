@@ -11,10 +11,10 @@ use crate::status::Status;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Waits for the listeners and, if the directory is required, until the member is admitted.
+/// Notifies systemd once the listeners are open and, if the directory is required, the member counts as ready.
 ///
 /// A member that cannot reach the directory while others can never reports readiness. Its start then fails, and a
-/// rolling restart stops before it reaches the members that still work. In an outage, every member is admitted.
+/// rolling restart stops before it reaches the members that still work. In an outage, every member reports readiness.
 pub(super) async fn notify_when_ready(status: Arc<Status>, reloader: Arc<Reloader>, requires_directory: bool) {
     let mut reported = None;
     while !status.started() || (requires_directory && status.readiness().admission() != Admission::Admitted) {

@@ -1,4 +1,5 @@
-//! The background tasks that follow the directory servers: health checks, surveys, DNS, and reloads.
+//! The background tasks that follow the directory servers: health checks, discovery of lockout policies, DNS, and
+//! reloads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,10 +54,9 @@ async fn follow_removed_servers(shared: Arc<Shared>, settings: Arc<ArcSwap<Setti
     }
 }
 
-/// Withdraws cached failures whose passwords may be correct after all. An empty replica rejects Alice's correct
-/// password, and the cache would keep rejecting it after the replica has its data. The same applies to a server whose
-/// password backend is down. And a password change whose answer was lost may have set a password that had failed
-/// before.
+/// Removes cached failures whose passwords may be correct after all. An empty replica rejects Alice's correct password,
+/// and the cache would keep rejecting it after the replica has its data. The same applies to a server whose password
+/// backend is down. And a password change whose answer was lost may have set a password that had failed before.
 async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
     let gate = &shared.gate;
     loop {

@@ -10,7 +10,8 @@ use crate::config::SoftLockout;
 const GLOBAL_CATALOG: &str = "this port is the global catalog, which lacks badPwdCount and the other attributes of the \
     account state, so no access rule helps; use port 389 or 636";
 
-/// Returns the level of access that a survey of the directory has found. `service_account` is used in the suggested access rule.
+/// Returns whether the service account can read account state, as policy discovery has found it. `service_account` is
+/// used in the suggested access rule.
 pub fn of(directory: &Directory, service_account: &Grantee, soft_lockout: Option<&SoftLockout>) -> Access {
     let kind = directory.kind;
     let no_rights = |message| Access { reason: AccessReason::NoRights, message: Some(message) };
@@ -26,7 +27,7 @@ pub fn of(directory: &Directory, service_account: &Grantee, soft_lockout: Option
             no_rights(GLOBAL_CATALOG.to_owned())
         }
         (Err(cause), _) => no_rights(format!("{cause}; {}", advice(cause, kind, service_account))),
-        // Without the soft lockout, no decision depends on the policy.
+        // A hidden lockout policy matters only with soft lockout. Without it, no decision depends on the policy.
         (Ok(()), Some(gap @ UnprotectedReason::HiddenPolicy)) if soft_lockout.is_some() => {
             let advice = grant::policy_advice(kind, service_account, !directory.policies.covers_default_policy());
             no_rights(format!("{gap}, so softLockout cannot follow it; {advice}"))
@@ -56,7 +57,8 @@ pub fn of(directory: &Directory, service_account: &Grantee, soft_lockout: Option
                 message: (!remarks.is_empty()).then(|| remarks.join("; also, ")),
             }
         }
-        // Other accounts can be read, so the access rule is there.
+        // Other accounts can be read, so the service account's access rule exists. This account may use pass-through
+        // authentication.
         (Ok(()), Some(gap @ UnprotectedReason::Unreadable)) if kind.passes_binds_through() => no_rights(format!(
             "{gap}; if it has pass-through authentication, no access rule helps, and guesses can lock it at the other \
              directory; otherwise put the service account's access rule on the suffix"

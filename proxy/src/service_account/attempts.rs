@@ -23,11 +23,13 @@ pub(super) const ADDRESS_SEPARATOR: char = ' ';
 /// The time after which a login is retried following a rejection that no directory counts. An administrator, or
 /// replication, may remove its cause at any moment.
 const UNCOUNTED_RETRY_DELAY: Duration = Duration::from_secs(5);
-/// If a login waits longer than this for the lease, sending logins one at a time is too slow for the load. This is half
-/// the time that a bind waits for an optional read.
+/// Service account logins are normally sent one at a time in the cluster, by the holder of the *lease*. If a login
+/// waits longer than this for the lease, that is too slow for the load. This is half the time that a bind waits for an
+/// optional account read.
 pub(super) const MAX_LEASE_WAIT: Duration = Duration::from_millis(250);
-/// Logins skip the lease only if, within this time, the server has accepted the password and a login has waited too
-/// long. Each such login costs a failed bind if the password has just been changed.
+/// Service account logins are sent concurrently, instead of one at a time, only if within this time the server has
+/// accepted the password and a login has waited too long for its turn. Each concurrent login costs a failed bind if the
+/// password has just been changed.
 const LEASE_BYPASS_WINDOW: Duration = Duration::from_secs(1);
 /// The time after which a server that may have been empty gets another attempt, see [`Attempts::may_lack_account`].
 const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -35,8 +37,9 @@ const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// their addresses.
 const MAX_ADDRESSES: usize = 4_096;
 
-/// The two groups of servers: the preferred server, and all others. Each group gets one attempt. With a single attempt
-/// for all servers, a standby that has not yet replicated a new password would end the reads at the primary too.
+/// The two groups of servers: the preferred server, and all others. Each group gets one attempt with the service
+/// account's password. With a single attempt for all servers, a standby that has not yet replicated a new password
+/// would end the account reads at the primary too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Group {
     Preferred,
@@ -45,9 +48,9 @@ pub(super) enum Group {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LoginPermission {
-    /// Log in at once, because waiting for the lease takes too long.
+    /// Log in at once, because waiting until no other service account login is in flight takes too long.
     WithoutLease,
-    /// Log in with the lease, when no other session and no other member does so in this group.
+    /// Log in only when no other session and no other member is logging in at this group of servers.
     WithLease,
     Refused(Refusal),
 }
@@ -56,10 +59,11 @@ pub(super) enum LoginPermission {
 enum Answer {
     Accepted,
     Uncounted(Refusal),
-    /// A rejection that may have counted as a failure, with the groups whose attempt it has used up. A server changes
-    /// its group when a better one is added or removed.
+    /// A rejection that the directory may have counted as a failure, with the server groups (preferred, others) whose
+    /// one attempt it has used up. A server changes its group when a server of higher priority is added or removed.
     MayHaveCounted(Refusal, [bool; 2]),
-    /// The rejection may have counted, but another attempt is safe by now, or an administrator has asked for one.
+    /// The directory may have counted the rejection, but another attempt is safe by now, or an administrator has asked
+    /// for one.
     Ended(Refusal),
 }
 
@@ -71,17 +75,19 @@ struct Rejection {
     at: ProcessTick,
 }
 
-/// What the servers have answered to one password.
+/// What the servers have answered to one password of the service account.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     last: HashMap<Arc<str>, (Answer, ProcessTick)>,
     /// The configured location of each server that has rejected the password. Unlike the name, it survives a reload.
     locations: HashMap<Arc<str>, String>,
-    /// For each group, when a login last waited too long for another member.
+    /// For each server group, when a service account login last waited too long for another member's login to finish.
     long_wait_at: [Option<ProcessTick>; 2],
-    /// For each group, when this member's own logins have last shown that its lease is too slow.
+    /// For each server group, when this member last found that sending service account logins one at a time is too
+    /// slow.
     slow_lease_at: [Option<ProcessTick>; 2],
-    /// For each group, when the logins that went without the lease would have ended, had they been sent one at a time.
+    /// For each server group, when the logins that were sent concurrently would have ended, had they been sent one at a
+    /// time.
     simulated_queue_end: [ProcessTick; 2],
     /// The duration of the fastest login at each server. With any other measure, one pause of a server would make a
     /// short queue look long.
@@ -95,11 +101,12 @@ pub(super) struct Attempts {
     /// The time after which the directory no longer counts a failure and has ended any lockout. `None`: never, or not
     /// known.
     forgotten_after: Option<Duration>,
-    /// For each group, how many retries were allowed after a rejection that may have counted.
+    /// For each server group, how many retries were allowed after a rejection that the directory may have counted.
     retries: [u32; 2],
-    /// The addresses that get no new attempt when they take over, see [`Self::follow_servers`]. An address that has
-    /// accepted the password before is not lagging in replication: the password was changed. Also, each address gets
-    /// that extra attempt only once, or rotating DNS records would lock the account at a replica that keeps lagging.
+    /// The addresses that get no extra attempt with the password when they take over from another server, see
+    /// [`Self::follow_servers`]. The extra attempt is meant for a replica that lags. An address that has accepted the
+    /// password before does not lag: its rejection means that the password was changed. An address that has had its
+    /// extra attempt is listed too, or rotating DNS records would lock the account at a replica that keeps lagging.
     not_behind: HashSet<String>,
     /// Set if the servers have changed since another member may have tried this password.
     moved_to: Option<ServerSet>,
@@ -129,7 +136,8 @@ impl Attempts {
         self.new_servers = Some(servers);
     }
 
-    /// Returns true if a server has accepted the password, and no rejection blocks it.
+    /// Returns true if a server has accepted the password, and no rejection that may count toward a lockout is in
+    /// effect.
     pub(super) fn is_accepted(&self) -> bool {
         self.is_known_good && !self.is_rejected()
     }
@@ -154,7 +162,8 @@ impl Attempts {
         self.locations.insert(Arc::clone(server), location.to_owned());
     }
 
-    /// Returns the rejections that may have counted at the servers whose location or address is among `places`.
+    /// Returns the rejections that may count toward a lockout, from the servers whose configured location or address is
+    /// among `places`.
     pub(super) fn rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
         let mut rejections = Vec::new();
         for (server, (answer, _)) in &self.last {
@@ -184,9 +193,9 @@ impl Attempts {
         rejections
     }
 
-    /// Gives a standby another attempt if it takes over from the servers that accept the password. It may have been
-    /// behind when the password was rotated, and accounts could otherwise never be read again. `places` are those of all
-    /// servers, and `preferred` those of the preferred one.
+    /// Gives a standby another attempt with the password if it takes over from the servers that accept it. The
+    /// standby's replication may have lagged when the password was rotated, and accounts could otherwise never be read
+    /// again. `places` are the addresses of all servers, and `preferred` those of the preferred one.
     pub(super) fn follow_servers(&mut self, places: &HashSet<String>, preferred: &HashSet<String>) {
         let is_removed = self.is_accepted_only_outside(places);
         let is_demoted = self.is_accepted_only_outside(preferred);
@@ -229,8 +238,8 @@ impl Attempts {
         }
     }
 
-    /// An edit of the server list can rename a server or move it to the other group. Neither is a reason to retry the
-    /// password there.
+    /// Returns the rejection from the server with this address. An edit of the server list can rename a server or
+    /// change whether it is the preferred one. Neither is a reason to retry the password there.
     fn rejection_by(&self, server: &str) -> Option<Rejection> {
         self.last.iter().find_map(|(other, &(answer, at))| match answer {
             Answer::MayHaveCounted(refusal, groups) if address_of(other) == address_of(server) => {
@@ -240,8 +249,9 @@ impl Attempts {
         })
     }
 
-    /// Notes a long wait for another member. It counts only once a later login has succeeded,
-    /// because the other member's login may just have been rejected, and every waiting login would then fail too.
+    /// Notes that a login has waited too long for another member's login. That allows concurrent logins only once a
+    /// later login has succeeded, because the other member's login may just have been rejected, and every waiting login
+    /// would then fail too.
     pub(super) fn note_long_wait(&mut self, group: Group, now: ProcessTick) {
         self.long_wait_at[group as usize] = Some(now);
     }
@@ -250,8 +260,9 @@ impl Attempts {
         self.slow_lease_at[group as usize] = Some(now);
     }
 
-    /// Records a successful login that held the lease, with the number of logins that wait for the lease. If the last
-    /// of them is certain to wait too long, the lease counts as too slow at once, before any client has had to wait.
+    /// Records a successful login while logins are sent one at a time, with the number of logins that wait for their
+    /// turn. If the last of them is certain to wait too long, concurrent logins are allowed at once, before any client
+    /// has had to wait.
     pub(super) fn note_queue(
         &mut self,
         server: &Arc<str>,
@@ -268,9 +279,9 @@ impl Attempts {
         }
     }
 
-    /// Notes a login that went without the lease, and works out how long it would have waited for it. Otherwise the
-    /// lease would be required again each second under lasting load, and some client would have to wait to show that it
-    /// is still too slow.
+    /// Notes a login that was sent without waiting for its turn, and works out how long it would have waited.
+    /// Otherwise, under lasting load, logins would go back to one at a time each second, and some client would have to
+    /// wait to show that this is still too slow.
     pub(super) fn note_bypass(&mut self, group: Group, taken: Duration, now: ProcessTick) {
         let end = self.simulated_queue_end[group as usize];
         if now.until(end) >= MAX_LEASE_WAIT {
@@ -294,8 +305,9 @@ impl Attempts {
         self.retries[group as usize] += 1;
     }
 
-    /// Allows another attempt after the rejections that preceded a flush of the account's name, `age` ago. With the
-    /// flush, the administrator signals that the cause was in the directory and is fixed.
+    /// Allows another attempt after the rejections that came before an administrator flushed the service account's name
+    /// from the cache, `age` ago. With the flush, the administrator signals that the cause was in the directory and is
+    /// fixed.
     pub(super) fn note_flush(&mut self, age: Duration, now: ProcessTick) {
         for (answer, at) in self.last.values_mut() {
             if let Answer::MayHaveCounted(refusal, _) = *answer
@@ -326,19 +338,21 @@ impl Attempts {
     }
 
     /// Returns the bytes that are appended to the password to identify this attempt in the negative cache of the
-    /// cluster. They are never sent to a directory. Each group and each retry has its own suffix, or the cached first
-    /// failure would prevent the attempt.
+    /// cluster. They are never sent to a directory. Each server group and each retry has its own suffix, or the cached
+    /// first failure would prevent the attempt.
     ///
     /// The first attempt uses the bare password, as all releases do. No later one does: a client that uses the same
-    /// account may be rejected with the correct password, and that cached failure must not end the reads.
+    /// account may be rejected with the correct password, and that cached failure must not stop the proxy from reading
+    /// accounts.
     ///
-    /// The members apply a change of the servers at different times, so an attempt at a new server must differ from those
-    /// at the old ones. Otherwise its failure would end the reads of the members that still use the old servers, and they
-    /// would try the password again after their own reload.
+    /// The members apply a change of the servers at different times, so an attempt at a new server must differ from
+    /// those at the old ones. Otherwise its failure would stop the account reads of the members that still use the old
+    /// servers, and they would try the password again after their own reload.
     pub(super) fn suffix(&self, server: &str, group: Group) -> Vec<u8> {
         let new_servers = self.new_servers.filter(|_| !self.accepted_by.contains(server));
-        // A flush would allow another attempt too, but one for each member that applies the change. Because both server
-        // sets are included, a change of servers that was rolled back gets a new attempt when it is repeated.
+        // Identify the attempt by the server sets, so that a change of servers allows one new attempt. A cache flush
+        // would allow one for each member that applies the change. Because both server sets are included, a change of
+        // servers that was rolled back gets a new attempt when it is repeated.
         let servers: Vec<u8> = [self.moved_to, new_servers].into_iter().flatten().flat_map(|set| set.0).collect();
         let retries = self.retries[group as usize];
         if group == Group::Preferred && (!self.is_known_good || (new_servers.is_some() && retries == 0)) {
@@ -349,7 +363,8 @@ impl Attempts {
 
     /// Records a successful login, and returns the earlier rejection that it clears.
     pub(super) fn accepted(&mut self, server: &Arc<str>, now: ProcessTick) -> Option<Refusal> {
-        // A login that was sent before the refusal says nothing about the time after it.
+        // This success comes from a login that was sent before the server's rejection, so it does not clear that
+        // rejection.
         if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
             return None;
         }
@@ -382,7 +397,8 @@ impl Attempts {
         self.forgotten_after = time;
     }
 
-    /// Forgets the servers that are gone, unless their failure may still count at the others.
+    /// Forgets the servers that are no longer in use, unless a failed login there may still count toward a lockout at
+    /// the other servers.
     pub(super) fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {
         let is_kept = |server: &str| server.split(ADDRESS_SEPARATOR).next().is_some_and(&is_kept);
         self.fastest_logins.retain(|server, _| is_kept(server));
@@ -424,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_need_the_lease_unless_it_is_slow_and_the_server_has_just_accepted_the_password() {
+    fn logins_go_one_at_a_time_unless_that_is_too_slow_and_the_server_has_just_accepted_the_password() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         assert_eq!(attempts.permission("a", Preferred, ProcessTick(1)), LoginPermission::WithLease);
@@ -442,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_long_wait_logins_skip_the_lease_only_after_the_next_success() {
+    fn after_a_long_wait_for_another_member_logins_run_concurrently_only_after_the_next_success() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         attempts.note_long_wait(Preferred, ProcessTick(300));
@@ -452,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_lease_for_the_standbys_does_not_let_logins_at_the_primary_skip_their_lease() {
+    fn a_slow_login_queue_for_the_standbys_does_not_allow_concurrent_logins_at_the_primary() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"primary".into(), ProcessTick(0));
         attempts.accepted(&"standby".into(), ProcessTick(0));
@@ -462,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_lets_logins_skip_the_lease_only_if_the_fastest_login_could_not_keep_up() {
+    fn queued_logins_may_run_concurrently_only_if_even_the_fastest_login_time_would_delay_them_too_long() {
         let permission = |logins: &[(&str, u64, u32)]| {
             let mut attempts = Attempts::default();
             for &(server, milliseconds, waiting) in logins {
@@ -484,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn the_lease_is_required_again_only_once_it_can_keep_up_with_the_logins() {
+    fn concurrent_logins_return_to_one_at_a_time_only_once_that_can_keep_up_with_the_load() {
         let free_until = |every_ms: usize| {
             let mut attempts = Attempts::default();
             attempts.note_slow_lease(Preferred, ProcessTick(0));
@@ -498,7 +514,7 @@ mod tests {
     }
 
     #[test]
-    fn an_uncounted_rejection_applies_only_to_its_server_and_expires() {
+    fn a_rejection_that_does_not_count_toward_lockout_suspends_logins_only_at_its_server_and_expires() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), None, ProcessTick(0));
         assert_eq!(attempts.permission("c", Others, ProcessTick(1)), LoginPermission::WithLease);
@@ -530,7 +546,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_that_was_never_accepted_is_tried_once_in_each_server_group() {
+    fn a_password_that_was_never_accepted_is_tried_once_at_the_preferred_server_and_once_elsewhere() {
         let (mut attempts, mut failures) = (Attempts::default(), Vec::new());
         attempts.set_forgotten_after(Some(Duration::from_secs(1)));
         for hour in 0..3 {
@@ -563,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_rejected_the_password_is_not_retried_after_a_rename_or_group_change() {
+    fn a_server_that_rejected_the_password_is_not_retried_after_a_rename_or_priority_change() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Preferred), ProcessTick(0));
         for server in ["b 192.0.2.2:389", "renamed 192.0.2.2:389"] {
@@ -573,7 +589,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_that_was_lagging_gets_one_more_attempt_when_it_takes_over() {
+    fn a_lagging_standby_that_rejected_the_password_gets_one_more_login_attempt_when_it_takes_over() {
         let places = |addresses: &[&str]| addresses.iter().map(|it| (*it).to_owned()).collect::<HashSet<_>>();
         let both = places(&["1", "2"]);
         for (all, preferred, is_allowed) in [(&both, "1", false), (&both, "2", true), (&places(&["2"]), "2", true)] {
@@ -606,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_attempt_at_a_new_server_has_one_id_on_all_members_that_differs_from_the_old() {
+    fn the_first_login_at_a_new_server_has_one_cache_key_on_all_members_unlike_that_at_the_old_server() {
         let servers = ServerSet([7; 32]);
         let unmoved = accepted_at_old(None);
         let mut moved = accepted_at_old(None);
@@ -622,7 +638,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_change_that_is_repeated_after_a_rollback_gets_a_new_attempt() {
+    fn a_server_change_repeated_after_a_rollback_allows_a_new_service_account_login_attempt() {
         let [first, second] = [None, Some(ServerSet([1; 32]))].map(|rolled_back_to| {
             let mut attempts = accepted_at_old(rolled_back_to);
             attempts.note_new_servers(ServerSet([2; 32]));

@@ -1,5 +1,5 @@
-//! Finds out which domain controller a connection leads to. One address may stand for several controllers, of which the
-//! survey has seen only one.
+//! Finds out which domain controller a connection leads to. One address may stand for several controllers, of which
+//! policy discovery has seen only one.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -55,7 +55,8 @@ impl ServiceAccount {
         Ok(Arc::clone(connection.controller.insert(name)))
     }
 
-    /// Returns the `surveyed` directory as it is at the controller with this name.
+    /// Returns what policy discovery found out about the directory (`surveyed`), adjusted for the domain controller
+    /// with this name.
     pub(super) async fn at_controller(
         &self,
         connection: &mut UpstreamConnection,

@@ -9,7 +9,8 @@ pub type Report = Box<dyn FnOnce(Arc<str>, u32) + Send>;
 pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Report, Refused>> + Send + 'a>>;
 
 pub trait Coordinator: Send + Sync {
-    /// Waits up to `limit` until no other member makes this attempt. `attempt` is the password, or is derived from it.
+    /// Waits up to `limit` until no other member is trying the same service account password. `attempt` is the
+    /// password, or is derived from it.
     fn ask<'a>(&'a self, name: &'a str, attempt: &'a [u8], limit: Duration) -> Asked<'a>;
 
     /// Returns how long ago an administrator has last flushed this name, at any member.

@@ -1,4 +1,5 @@
-//! Compares the lockouts that reads show with the assumed policies, and lets the surveys apply the result.
+//! Detects accounts that were locked earlier than the assumed lockout policy predicts, so that policy discovery can
+//! take that into account.
 
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use super::inquiry::Inquiry;
 use super::{ReadError, ServiceAccount};
 
 impl ServiceAccount {
-    /// Notes an early lockout, if `state` shows one. `before` is set if the read has followed a rejected bind.
+    /// Notes a lockout that came earlier than the assumed policy predicts, if `state` shows one. `before` is set if the
+    /// account read has followed a rejected bind.
     pub fn note_lockout(&self, server: &Arc<str>, state: &AccountState, before: Option<BeforeRejection>) {
         if state.early_lockout.is_some()
             && self.is_in_bases(server, &state.dn)

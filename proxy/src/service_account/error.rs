@@ -13,7 +13,8 @@ use crate::directory_server::connection::ExchangeError;
 pub enum ReadError {
     #[error("the directory has no account of this name")]
     NotFound,
-    /// The password is sent again only if that cannot lock the service account.
+    /// The directory has rejected the service account's login. The password is sent again only if that cannot lock the
+    /// service account.
     #[error("{0}")]
     CredentialsRefused(Refusal),
     /// The directory accepts the service account's login, but answers none of its searches.
@@ -46,7 +47,7 @@ pub enum ReadError {
     OtherServer,
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
-    /// The login of a survey was neither accepted nor refused.
+    /// The service account's login for policy discovery was neither accepted nor rejected.
     #[error(transparent)]
     TakesNoBinds(Box<Self>),
 }

@@ -24,16 +24,17 @@ pub(super) struct Inquiry<'a> {
     pub(super) directory: Arc<Directory>,
 }
 
-/// The entry of an account, and what is hidden in it.
+/// The entry of an account, and which of its attributes are hidden from the service account.
 pub(super) struct Account {
     pub(super) entry: Entry,
     pub(super) hidden: Vec<&'static str>,
-    /// True if the search has shown that the entry stores no reference to a policy.
+    /// True if the search has shown that the entry stores no reference to a password policy.
     pub(super) stores_no_reference: bool,
 }
 
 impl Account {
-    /// `entry` has matched [`read::fully_visible`] for this `directory`, or no filter can tell.
+    /// Returns an account without hidden attributes. `entry` must have matched the filter from [`read::fully_visible`]
+    /// for this `directory`, unless there is no such filter.
     pub(super) fn fully_visible(entry: Entry, directory: &Directory) -> Self {
         let kind = directory.kind;
         let stores_no_reference =
@@ -84,7 +85,7 @@ impl Inquiry<'_> {
             (_, Some(entry)) if may_hide_attributes => self.examine(entry).await,
             (_, Some(entry)) => Ok(Account::fully_visible(entry, &self.directory)),
             (code::INSUFFICIENT_ACCESS_RIGHTS, None) => Err(self.no_rights(Unreadable::NoEntry)),
-            // Directories deny that an entry exists if it may not be read.
+            // A directory reports an entry as nonexistent if the service account may not read it.
             (code::SUCCESS | code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR, None) if is_closed => {
                 Err(self.no_rights(Unreadable::NoEntry))
             }
@@ -100,8 +101,8 @@ impl Inquiry<'_> {
         let is_readable = read::missing_essential(&entry, self.directory.kind).is_none();
         if is_readable && !self.lacks(&entry, &missing).await? {
             for attribute in missing {
-                // Since the entry was read, the attribute may have been set, or the entry may have been renamed or
-                // deleted.
+                // Check again before calling the attribute hidden. Since the entry was read, the attribute may have
+                // been set, or the entry may have been renamed or deleted.
                 if !self.lacks(&entry, &[attribute]).await? && self.comes_without(&entry, attribute).await? {
                     hidden.push(attribute);
                 }
@@ -136,7 +137,8 @@ impl Inquiry<'_> {
             self.fetch_grace_limits(search).await?;
         }
         read::reading(visible, &self.directory, now).map_err(|cause| {
-            // An account in the server's own configuration has no ID.
+            // An unreadable account outside the base DNs, such as one in the server's own configuration that has no ID,
+            // counts as not found.
             if suffixes::is_in_bases(&entry.dn, &self.directory) { self.no_rights(cause) } else { ReadError::NotFound }
         })
     }
@@ -160,7 +162,8 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    /// An attribute that a policy leaves out has a default, so a hidden one makes the whole policy unknown.
+    /// Adds a password policy. An attribute that a policy omits takes its default, but a hidden attribute may have any
+    /// value, so it makes the whole policy unknown.
     pub(super) async fn add_policy(&mut self, dn: &str, entry: Option<&Entry>) -> Result<(), ReadError> {
         let (kind, mut readable) = (self.directory.kind, None);
         if let Some(entry) = entry {

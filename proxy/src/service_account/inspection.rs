@@ -1,4 +1,4 @@
-//! The searches of a survey, after the directory was recognized.
+//! The searches of policy discovery (a survey), once the kind of directory is known.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,10 @@ use crate::codec::search::{Entry, Search};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Depth {
-    /// Enough to read accounts, for a client that waits.
+    /// Discovers only enough to read accounts, because a client is waiting.
     Brief,
-    /// Also looks for what is hidden.
+    /// Discovers enough to read accounts, and also looks for entries and attributes that are hidden from the service
+    /// account.
     Full,
 }
 
@@ -65,7 +66,7 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    /// Returns true if an optional search cannot make the survey time out.
+    /// Returns true if an optional search cannot make policy discovery time out.
     pub(super) fn has_time_to_spare(&self) -> bool {
         self.service_account.left(self.deadline) >= TIME_FOR_A_SCAN
     }
@@ -157,7 +158,7 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    /// Reads the policies that entries name, and returns their DNs.
+    /// Reads the password policies that entries refer to, and returns their DNs.
     async fn follow_references(&mut self) -> Result<Vec<String>, ReadError> {
         let mut named = Vec::new();
         let seconds = match self.directory.kind {
@@ -184,13 +185,15 @@ impl Inquiry<'_> {
         Ok(named)
     }
 
-    /// Returns false if the sample suggests that the accounts below its base are hidden.
+    /// Reads a sample of accounts. Returns false if it suggests that the accounts below the search base are hidden.
     async fn read_sample(&mut self, search: Search) -> Result<bool, ReadError> {
         let now = self.service_account.time_of(&self.connection.target.name, &self.directory);
         let mut sample = self.entries(search.clone()).await?;
-        // The oldest accounts of a large site may all be disabled.
+        // A sample that reaches the size limit may contain only disabled accounts, because the oldest accounts of a
+        // large site may all be disabled.
         let is_full = sample.len() >= search.size_limit as usize;
-        // Many directories let an account read everything of its own entry.
+        // Leave the service account's own entry out of the sample, because many directories let an account read all of
+        // its own entry.
         let own = FoldedName::new(self.service_account.name().as_bytes());
         sample.retain(|it| !read::is_policy(it) && FoldedName::new(it.dn.as_bytes()).as_bytes() != own.as_bytes());
         sample.iter().for_each(|entry| self.note_shown(entry));
@@ -202,7 +205,8 @@ impl Inquiry<'_> {
             if self.directory.readable == Err(Unreadable::NoEntry) {
                 Arc::make_mut(&mut self.directory).readable = Err(Unreadable::OnlyDisabled);
             }
-            // A container for disabled accounts is expected to hold no enabled ones.
+            // Finding only disabled accounts is no sign of hidden ones below a container, which may be meant for
+            // disabled accounts.
             return Ok(!self
                 .directory
                 .naming_contexts
@@ -249,7 +253,7 @@ impl Inquiry<'_> {
         Ok(())
     }
 
-    /// Notes what can be read of an account, and returns what cannot.
+    /// Records whether this account's state can be read, and returns why the account is unprotected, if it is.
     async fn judge(&mut self, account: &Account, now: DirectoryTime) -> Result<Option<UnprotectedReason>, ReadError> {
         let (readable, gap) = match self.reading(account, now).await {
             Ok(state) => (Ok(()), state.gap),

@@ -1,4 +1,5 @@
-//! Keeps the names that log in without a visible entry, and searches for them again in each survey.
+//! Keeps the bind names that can log in although the service account cannot see their entry. Each run of policy
+//! discovery searches for them again.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::codec::search::Search;
 
 impl ServiceAccount {
     pub fn note_invisible_login(&self, server: &Arc<str>, login: Login<'_>) {
-        // If no account can be read, the survey reports that already.
+        // If no account can be read, policy discovery reports that already.
         let Some(directory) = self.directory(server).filter(|it| it.readable.is_ok()) else { return };
         let now = self.clock.now();
         if self.invisible.lock().entry(server.clone()).or_default().note_login(login, &directory, now) {
@@ -19,7 +20,8 @@ impl ServiceAccount {
         }
     }
 
-    /// Returns true if the next survey of this server should come early.
+    /// Returns true if policy discovery for this server should be repeated early, to check a name that logged in
+    /// without a visible entry.
     pub fn awaits_confirmation(&self, server: &str) -> bool {
         self.invisible_logins(server, |it| it.is_pending(self.clock.now()))
             || self.early_lockouts.lock().is_pending(server)
@@ -34,7 +36,8 @@ impl ServiceAccount {
 }
 
 impl Inquiry<'_> {
-    /// Clients have chosen the names, so no error fails the survey. The connection may be unusable afterward.
+    /// Searches again for the names that logged in without a visible entry. Clients have chosen those names, so an
+    /// error does not fail policy discovery. The connection may be unusable afterward.
     pub(super) async fn search_invisible_names(&mut self) {
         let service_account = self.service_account;
         let server = self.connection.target.name.clone();

@@ -7,20 +7,21 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
-/// Longer than the usual interval of the health checks.
+/// How long the next turn to log in stays reserved for a health check that has missed its turn. It is longer than the
+/// usual interval of the health checks.
 const RESERVATION: Duration = Duration::from_secs(7);
 
 pub(super) struct LocalLease {
     permit: Semaphore,
     waiting: AtomicU32,
-    /// 1 while the holder of the lease waits for the other members, otherwise 0.
+    /// 1 while the login whose turn it is in this process waits for the other members, otherwise 0.
     asking: AtomicU32,
     success: Notify,
-    /// When a health check last waited for the lease without getting it.
+    /// When a health check last waited for its turn to log in without getting it.
     missed_check: Mutex<Option<ProcessTick>>,
 }
 
-/// Counts a login as waiting until it gets the lease or gives up.
+/// Counts a login as waiting until it gets its turn or gives up.
 pub(super) struct Waiting<'a>(&'a AtomicU32);
 
 impl LocalLease {
@@ -39,7 +40,7 @@ impl LocalLease {
         self.permit.acquire().await.ok()
     }
 
-    /// Notes that the holder waits for the other members, until the result is dropped.
+    /// Notes that the login whose turn it is waits for the other members, until the returned guard is dropped.
     pub(super) fn ask_members(&self) -> Waiting<'_> {
         Waiting::begin(&self.asking)
     }
@@ -52,8 +53,8 @@ impl LocalLease {
         self.permit.try_acquire().ok()
     }
 
-    /// Wakes all waiting logins at once. If each had to get the permit to find out that it no longer needs it, the last
-    /// one would wait for a turn of a busy worker for every login before it.
+    /// Wakes all waiting logins at once after a successful login, because they may no longer need to wait. If each
+    /// found that out only at its own turn, the last one would wait for a busy worker once for every login before it.
     pub(super) fn announce_success(&self) {
         self.success.notify_waiters();
     }
@@ -72,8 +73,9 @@ impl LocalLease {
         *self.missed_check.lock() = has_missed_lease.then_some(now);
     }
 
-    /// Returns true if logins at a stalled server must leave the lease to a health check. Each such login holds the
-    /// lease until its timeout, so the check could otherwise never show that another server has the entries.
+    /// Returns true if logins at a stalled server must leave their turn to a health check. Each such login keeps all
+    /// other logins waiting until its timeout, so the check could otherwise never show that another server has the
+    /// entries.
     pub(super) fn is_reserved_for_check(&self, now: ProcessTick) -> bool {
         self.missed_check.lock().is_some_and(|at| now.since(at) < RESERVATION)
     }
@@ -107,7 +109,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_logins_that_still_wait_are_counted() {
+    async fn the_count_of_waiting_logins_includes_only_those_that_still_wait() {
         let lease = LocalLease::new();
         let _held = lease.acquire().await;
         assert_eq!(lease.waiting(), 0);

@@ -37,9 +37,9 @@ pub(super) struct ServiceAccountLogin {
     id: ServiceAccountId,
     pub(super) account: DirectoryLogin,
     pub(super) attempts: Mutex<Attempts>,
-    /// The account has its own clock, because it outlives the reader that created it.
+    /// This login state has its own clock, because it outlives the `ServiceAccount` that created it.
     clock: Clock,
-    /// The part of the lease that is local to this process, one for each [`Group`].
+    /// The locks that let one login at a time proceed in this process, one for each [`Group`] of servers.
     leases: [LocalLease; 2],
 }
 
@@ -55,13 +55,13 @@ impl ServiceAccountLogin {
         }
     }
 
-    /// Notes what a survey has shown about the time for which a failure counts.
+    /// Notes what policy discovery has shown about how long the directory counts a failure.
     pub(super) fn note_policy(&self, directory: &Directory) {
         let time = directory.policy().and_then(|policy| Some(policy.lockout?.max(policy.window?) + TIMESTAMP_ROUNDING));
         self.attempts.lock().set_forgotten_after(time);
     }
 
-    /// Returns true if the login may be sent without the lease.
+    /// Returns true if the login may be sent without waiting for other service account logins to finish.
     fn may_bypass_lease(&self, server: &str, group: Group) -> Result<bool, ReadError> {
         match self.attempts.lock().permission(server, group, self.clock.now()) {
             LoginPermission::WithoutLease => Ok(true),
@@ -99,7 +99,7 @@ impl ServiceAccount {
         self.login.as_ref().map(|login| login.id)
     }
 
-    /// Returns true if the last survey of this server has found accounts.
+    /// Returns true if the last policy discovery at this server has found accounts.
     pub(crate) fn can_read_at(&self, server: &str) -> bool {
         self.directory(server).is_some_and(|directory| directory.readable.is_ok())
     }
@@ -109,7 +109,8 @@ impl ServiceAccount {
         self.login.as_ref().is_some_and(|login| login.attempts.lock().is_accepted_at(server))
     }
 
-    /// Prepares a connection for a read. If that fails, the read tries again, and reports the error.
+    /// Logs the service account in ahead of time, to prepare a connection for an account read. If that fails, the read
+    /// tries again, and reports the error.
     pub(crate) async fn log_in_ahead(&self, connection: &mut UpstreamConnection, limit: Duration) {
         let _ = self.begin_read(connection, self.budget(limit)).await;
     }
@@ -122,7 +123,8 @@ impl ServiceAccount {
         let hides_missing = self.kind_of_any_server().is_some_and(Kind::hides_missing_accounts);
         let logged_in = self.log_in(connection, self.deadline(limit)).await;
         let has_missed_lease = matches!(logged_in, Err(ReadError::Busy));
-        // Only this login can show that a server which hides its entries has lost them, or has them again.
+        // Reserve the next turn to log in for a health check that has missed its turn. Only the check's login can show
+        // that a server which hides its entries has lost them, or has them again.
         if (has_missed_lease || connection.address.lacks_entries()) && !connection.address.health().reads_time_out() {
             let lease = &login.leases[self.group_of(&connection.target.name) as usize];
             lease.note_check(has_missed_lease, login.clock.now());
@@ -142,15 +144,17 @@ impl ServiceAccount {
         }
     }
 
-    /// The first survey waits for the other members, which may know that the password is incorrect. An accepted password
-    /// need not wait, or a silent server would delay the checks of the others after each reload.
+    /// Returns whether a health check may log in. An untested password waits for the first policy discovery, which
+    /// waits for the other members, because they may know that it is incorrect. An accepted password need not wait, or
+    /// a silent server would delay the checks of the others after each reload.
     fn may_log_in_for_check(&self, login: &ServiceAccountLogin) -> bool {
         let has_surveyed = !self.surveys.lock().is_empty();
         self.is_trial || has_surveyed || login.attempts.lock().is_accepted()
     }
 
-    /// After a first survey that could not connect, the kind of directory must be identified first. Otherwise, the
-    /// rejection by an empty server would look like an incorrect password, and would end the service account's logins.
+    /// If the first policy discovery could not connect, the kind of directory must be identified before logging in.
+    /// Otherwise, the rejection by an empty server would look like an incorrect password, and would end the service
+    /// account's logins.
     async fn may_log_in_without_survey(&self, connection: &mut UpstreamConnection, limit: Duration) -> bool {
         if !self.has_tried_survey.load(Ordering::Relaxed) {
             return false;
@@ -177,7 +181,8 @@ impl ServiceAccount {
         }
         let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
         let queue = &login.leases[group as usize];
-        // If the server pauses now, the logins that need the lease again must wait for this one, or both could fail.
+        // A concurrent login still takes the login lock if it is free. If the server pauses now and logins go back to
+        // one at a time, they must wait for this one, or both could fail.
         let _free_lease = lease.is_none().then(|| queue.acquire_if_free());
         let sent_at = login.clock.now();
         if queue.is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
@@ -199,7 +204,7 @@ impl ServiceAccount {
     }
 
     /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None`
-    /// if the login goes without the lease.
+    /// if the login may be sent concurrently instead.
     async fn acquire_lease<'l>(
         &self,
         login: &'l ServiceAccountLogin,
@@ -208,8 +213,8 @@ impl ServiceAccount {
         deadline: ProcessTick,
     ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
         let queue = &login.leases[group as usize];
-        // The holder of the lease may still find that its rejection only means that one server is empty. Giving up
-        // meanwhile would fail the health checks and account reads at the other servers of the group.
+        // The login that holds the lock may still find that its rejection only means that one server is empty. Giving
+        // up meanwhile would fail the health checks and account reads at the other servers of the same server group.
         let may_bypass = || {
             let is_held = queue.is_held();
             login.may_bypass_lease(server, group).or_else(|error| if is_held { Ok(false) } else { Err(error) })
@@ -264,13 +269,14 @@ impl ServiceAccount {
         attempts.refused(server, refusal, counted_in, login.clock.now())
     }
 
-    /// Records a rejection of the same password that another reader instance has received.
+    /// Records a rejection of the same password that another `ServiceAccount` instance has received.
     pub(super) fn note_rejection(&self, login: &ServiceAccountLogin, server: &Arc<str>, refusal: Refusal) {
         let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
         self.refused(login, server, refusal, Some(group));
     }
 
-    /// Returns the server's group. In a trial of a new configuration, all servers share one attempt.
+    /// Returns whether the server is the preferred one or among the others. While the servers of a new configuration
+    /// are being tested, all of them share one login attempt.
     fn group_of(&self, server: &str) -> Group {
         if self.is_trial || self.preferred.lock().as_deref() == Some(server) { Group::Preferred } else { Group::Others }
     }
@@ -324,7 +330,7 @@ impl ServiceAccount {
                 }
                 return if refusal.must_change_password() { Err(ReadError::MustChange) } else { Ok(()) };
             }
-            // These say nothing about the password.
+            // These result codes say nothing about the password.
             code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | code::OTHER => {
                 return Err(ReadError::Failed(result));
             }
@@ -344,7 +350,8 @@ impl ServiceAccount {
         }
         let deadline = self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT);
         let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
-        // If an empty slapd stalls or restarts just now, its rejection must not end the logins in its group for good.
+        // If an empty slapd stalls or restarts before its rejection can be diagnosed, that rejection must not
+        // permanently stop the service account's logins at its group of servers.
         let kind = self.kind_of_any_server();
         let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control();
         let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))

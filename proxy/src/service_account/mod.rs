@@ -77,15 +77,15 @@ pub struct ServiceAccount {
     /// The service account, or `None` if accounts are read anonymously.
     login: Option<Arc<ServiceAccountLogin>>,
     servers: ServerSet,
-    /// By name of the upstream.
+    /// The configured location of each upstream, by the upstream's name.
     locations: HashMap<String, String>,
-    /// True if this reader only tests the servers of a pending configuration change.
+    /// True if this instance only tests the servers of a pending configuration change.
     is_trial: bool,
     /// True from a change of the servers until one of them accepts a password. Until then, a password gets a new
     /// attempt even if the former servers have rejected it, because the password file may have arrived before the
     /// change.
     is_move_open: AtomicBool,
-    /// True once a regular survey has ended, even if it has reached no server and so has left no result.
+    /// True once a regular policy discovery has ended, even if it has reached no server and so has left no result.
     has_tried_survey: AtomicBool,
     /// `None` if no other member uses the password.
     coordinator: OnceLock<Arc<dyn Coordinator>>,
@@ -98,29 +98,31 @@ pub struct ServiceAccount {
     grantee: Grantee,
     clock: Clock,
     reads: AccountReads,
-    /// By name of the server.
+    /// The result of the last policy discovery, by server name.
     surveys: Mutex<HashMap<Arc<str>, Survey>>,
     roles: Mutex<Roles>,
-    /// The lockouts that came earlier than the assumed policy predicts. They survive a reload.
+    /// The accounts that policy discovery should read again, because a read has revealed something that it missed. They
+    /// survive a reload.
     to_recheck: Arc<AccountsToRecheck>,
     /// The names that log in without a visible entry, by server name. They survive a reload.
     invisible: Arc<Mutex<HashMap<Arc<str>, InvisibleLogins>>>,
-    /// The lockouts that came earlier than the assumed policy predicts. They survive a reload.
+    /// The accounts that policy discovery should read again, because a read has revealed something that it missed. They
+    /// survive a reload.
     early_lockouts: Arc<Mutex<EarlyLockouts>>,
     /// The measured clock offsets, by server name, for servers that do not report their time. They survive a reload.
     measured_clocks: Arc<Mutex<HashMap<Arc<str>, ClockLead>>>,
     /// When an account last had too many logins in flight.
     too_many_logins_at: Mutex<Option<ProcessTick>>,
-    /// One survey at a time.
+    /// Lets only one policy discovery run at a time.
     surveying: Semaphore,
     /// One refill of the spare connections at a time.
     pub(crate) refill_turn: Semaphore,
 }
 
-/// The time that one read may take, including the login and the survey that it may need first.
+/// The time that one account read may take, including the login and the policy discovery that it may need first.
 #[derive(Clone, Copy)]
 struct TimeBudget {
-    /// The whole time, however much of it is spent.
+    /// The total time limit, regardless of how much of it has been used.
     limit: Duration,
     deadline: ProcessTick,
 }
@@ -131,7 +133,8 @@ pub(crate) struct Answer {
 }
 
 impl ServiceAccount {
-    /// Creates the reader of a configuration, if it has one. It knows of no earlier login; see [`ServerChange`] for reloads.
+    /// Creates the service account of a configuration, if account state tracking is configured. It knows of no earlier
+    /// login; see [`ServerChange`] for reloads.
     pub fn build(loaded: &Loaded, metrics: &Metrics) -> Option<Arc<Self>> {
         let login =
             loaded.material.directory_login.clone().map(|account| Arc::new(ServiceAccountLogin::new(account, None)));
@@ -234,7 +237,7 @@ impl ServiceAccount {
             Inquiry { service_account: self, connection, deadline: budget.deadline, directory: directory.clone() };
         let account = inquiry.find(name).await?;
         let reading = inquiry.reading(&account, now).await;
-        // The attributes and policies that were learned serve until the next survey.
+        // Keep the attributes and policies that this read has learned, until the next policy discovery.
         if !Arc::ptr_eq(&directory, &inquiry.directory)
             && let Some(Survey::Known(known)) = self.surveys.lock().get_mut(&server)
             && Arc::ptr_eq(known, &directory)
@@ -254,7 +257,7 @@ impl ServiceAccount {
         Ok(state)
     }
 
-    /// Does what a connection needs once before its reads. Also returns the name of a domain controller, if it matters.
+    /// Prepares a connection for account reads. Also returns the name of the domain controller, if it matters.
     async fn begin_read(
         &self,
         connection: &mut UpstreamConnection,
@@ -318,7 +321,7 @@ impl ServiceAccount {
         self.search_for(connection, search, time_limit_seconds(self.left(deadline)), deadline).await
     }
 
-    /// `seconds` is the time limit that the directory gets.
+    /// Runs a search. `seconds` is the time limit that is sent to the directory.
     async fn search_for(
         &self,
         connection: &mut UpstreamConnection,
@@ -353,8 +356,9 @@ impl ServiceAccount {
     }
 }
 
-/// Returns true if the request timeout applies to every read, and no login of the service account counts as slow. The
-/// tests ask for that, because any directory is slow now and then on a busy machine. A release build ignores the variable.
+/// Returns true if `BINDPROXY_TESTS_PATIENT_READS` is set. The request timeout then applies to every account read, and
+/// no login of the service account counts as slow. The tests set it, because any directory is slow now and then on a
+/// busy machine. A release build ignores the variable.
 pub fn is_patient() -> bool {
     cfg!(debug_assertions) && environment::value("BINDPROXY_TESTS_PATIENT_READS").is_some()
 }

@@ -35,8 +35,8 @@ impl ServiceAccount {
     /// Runs the searches that `searches` returns for the directory. `limit` is the time for the login.
     ///
     /// # Errors
-    /// As for [`ServiceAccount::read`]. Searches that were cut short are an error only if they have found nothing, which would
-    /// look as if nobody had the name.
+    /// Errors are the same as for [`ServiceAccount::read`]. Searches that were cut short are an error only if they have
+    /// found nothing, which would look as if no user had the name.
     pub async fn ask(
         &self,
         connection: &mut UpstreamConnection,
@@ -58,7 +58,8 @@ impl ServiceAccount {
                     found.truncated = true;
                     found.cut_by = cut_by;
                 }
-                // A referral to another part of the directory.
+                // Any other result, such as a referral to another part of the directory, is not an error if entries
+                // were found.
                 _ if !answer.entries.is_empty() => {}
                 code => return Err(ReadError::Failed(code)),
             }
@@ -76,7 +77,7 @@ impl ServiceAccount {
     /// The search is anonymous, or a server with a slow password hash would look silent.
     ///
     /// # Errors
-    /// If no answer arrives within `limit`.
+    /// Fails if no answer arrives within `limit`.
     pub async fn probe(&self, connection: &mut UpstreamConnection, limit: Duration) -> Result<(), ReadError> {
         let directory = self.directory(&connection.target.name);
         let base = directory.as_ref().and_then(|directory| directory.base_dns.first()).map_or("", String::as_str);

@@ -39,7 +39,7 @@ impl<'a> ServerChange<'a> {
         Self { loaded, servers: ServerSet::of(upstreams), places, previous }
     }
 
-    /// Returns the reader for the time after the change.
+    /// Returns the service account to use after the change.
     pub fn service_account(&self, metrics: &Metrics) -> Option<Arc<ServiceAccount>> {
         let has_moved = self.previous.is_some_and(|previous| previous.servers != self.servers);
         let is_move_open = has_moved || self.previous.is_some_and(|it| it.is_move_open.load(Ordering::Relaxed));
@@ -60,7 +60,7 @@ impl<'a> ServerChange<'a> {
         Some(Arc::new(ServiceAccount { is_move_open: is_move_open.into(), ..service_account }))
     }
 
-    /// Returns the account in use, unless the change has another name or password.
+    /// Returns the service account login in use, unless the new configuration has another name or password for it.
     fn active_account(&self) -> Option<&'a Arc<ServiceAccountLogin>> {
         self.previous?.login.as_ref().filter(|account| self.has_credentials_of(account))
     }
@@ -111,9 +111,10 @@ impl ServiceAccount {
 pub struct Trial(Mutex<Option<(ServerSet, Arc<ServiceAccountLogin>)>>);
 
 impl Trial {
-    /// Returns the reader that tests the servers of `change`, or `None` if no password may be sent.
+    /// Returns the service account that tests the servers of `change`, or `None` if no password may be sent.
     pub fn service_account(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<ServiceAccount> {
-        // If the servers stay the same, a new password may belong to another change that is still rejected.
+        // If the servers stay the same, do not try a new password: it may be meant for another configuration change
+        // that is still being rejected.
         let is_same = change.previous.is_some_and(|previous| previous.servers == change.servers);
         if is_same || change.active_account().is_some_and(|account| !change.rejections(account).is_empty()) {
             return None;
@@ -138,7 +139,8 @@ impl Trial {
         accounts.flat_map(|account| change.rejections(account)).map(|(_, refusal)| refusal.to_string()).min()
     }
 
-    /// Passes the trial's rejections to the reader of the applied change, so that it does not repeat those attempts.
+    /// Passes the rejections received while testing the new servers to the service account of the applied
+    /// configuration, so that it does not repeat those attempts.
     pub fn pass_rejections_to(&self, service_account: &ServiceAccount, change: &ServerChange<'_>) {
         if let Some(((_, tried), login)) = self.0.lock().as_ref().zip(service_account.login.as_ref()) {
             for (server, refusal) in change.rejections(tried) {

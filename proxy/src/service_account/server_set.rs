@@ -9,8 +9,8 @@ use crate::config::Upstream;
 pub(super) struct ServerSet(pub(super) [u8; 32]);
 
 impl ServerSet {
-    /// Identifies the attempt of a trial separately, so that a failure at a server that was still empty does not
-    /// outlast the trial.
+    /// Returns a separate ID for login attempts that only test the servers of a pending reload. A failure at a server
+    /// that was still empty then has no effect once the reload is applied.
     pub(super) fn on_trial(self) -> Self {
         Self(blake3::hash(&self.0).into())
     }

@@ -16,30 +16,31 @@ use crate::codec::code;
 use crate::codec::search::Search;
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
 
-/// The result of the last survey of an upstream.
+/// The result of the last policy discovery (survey) at an upstream.
 #[derive(Clone)]
 pub(super) enum Survey {
     Known(Arc<Directory>),
     Failed {
         at: ProcessTick,
-        /// `None` while only brief surveys have failed, for reasons that may pass.
+        /// Why accounts cannot be read. `None` while only the brief discovery for a waiting client has failed, for
+        /// reasons that may be temporary.
         access: Option<Access>,
         is_unknown_kind: bool,
         /// True if the server neither accepted nor rejected the login.
         takes_no_binds: bool,
-        /// The time limit that the survey had, if it ran out of time.
+        /// The time limit that policy discovery had, if it ran out of time.
         timed_out_within: Option<Duration>,
     },
 }
 
-/// The turn to log in for a survey. Dropping it passes the turn to the next survey.
+/// One server's turn to log in for policy discovery. Dropping it lets discovery at the next server begin.
 pub(crate) type Turn = oneshot::Sender<()>;
 
-/// A failed survey is repeated after this time.
+/// A failed policy discovery is repeated after this time.
 const SURVEY_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 impl ServiceAccount {
-    /// Forgets the surveys of servers that are gone.
+    /// Forgets the policy discovery results of servers that are gone.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.surveys.lock().retain(|server, _| is_kept(server));
         self.invisible.lock().retain(|server, _| is_kept(server));
@@ -51,8 +52,8 @@ impl ServiceAccount {
         self.to_recheck.retain_servers(is_kept);
     }
 
-    /// Lets the health checks use the service account. If a survey that cannot connect did not count, they could not
-    /// recognize an empty replica until the next one.
+    /// Notes that policy discovery was attempted, which lets the health checks use the service account. An attempt that
+    /// could not connect counts too, or the checks could not recognize an empty replica until the next attempt.
     pub(crate) fn note_survey_attempt(&self) {
         self.has_tried_survey.store(true, Ordering::Relaxed);
     }
@@ -71,17 +72,18 @@ impl ServiceAccount {
         })
     }
 
-    /// Returns true if the survey of this server should be repeated, because that of another has since shown more.
+    /// Returns true if policy discovery at this server should be repeated, because discovery at another server has
+    /// since shown more.
     pub fn has_new_evidence_for(&self, server: &str) -> bool {
         self.directory(server).is_some_and(|directory| self.shows_counter_elsewhere(server, &directory))
     }
 
-    /// Waits until a read has shown something that the next survey should look at.
+    /// Waits until an account read has shown something that the next policy discovery should look at.
     pub async fn survey_request(&self) {
         self.to_recheck.survey_request.notified().await;
     }
 
-    /// Returns what the last survey found out about an upstream.
+    /// Returns what the last policy discovery found out about an upstream.
     pub fn directory(&self, upstream: &str) -> Option<Arc<Directory>> {
         match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => Some(directory.clone()),
@@ -89,8 +91,8 @@ impl ServiceAccount {
         }
     }
 
-    /// Returns what the last survey found out about the access to accounts, with [`READER`] in place of the service
-    /// account's name, or `None` if there was none yet.
+    /// Returns what the last policy discovery found out about the access to accounts, with [`READER`] in place of the
+    /// service account's name, or `None` if there was none yet.
     pub fn public_access(&self, upstream: &str) -> Option<Access> {
         Some(match self.surveys.lock().get(upstream)? {
             Survey::Known(directory) => {
@@ -101,12 +103,13 @@ impl ServiceAccount {
         })
     }
 
-    /// Returns true if the last survey of an upstream has failed because no client could log in there either.
+    /// Returns true if the last policy discovery at an upstream has failed during an outage, in which no client could
+    /// log in there either.
     pub fn has_met_outage(&self, upstream: &str) -> bool {
         matches!(self.surveys.lock().get(upstream), Some(Survey::Failed { takes_no_binds: true, .. }))
     }
 
-    /// Returns the access to the accounts of `directory`, for its administrators.
+    /// Returns whether the service account can read the accounts of `directory`, as reported to administrators.
     pub fn access_to(&self, directory: &Directory) -> Access {
         access::of(directory, &self.grantee.named(self.name()), self.soft_lockout.as_ref())
     }
@@ -119,7 +122,7 @@ impl ServiceAccount {
     /// Finds out what kind of directory `connection` leads to, how it locks accounts, and whether they can be read.
     ///
     /// # Errors
-    /// As for [`Self::read`].
+    /// Errors are the same as for [`Self::read`].
     pub async fn survey(
         &self,
         connection: &mut UpstreamConnection,
@@ -128,7 +131,7 @@ impl ServiceAccount {
         self.survey_within(connection, Depth::Full, self.budget(limit), None).await
     }
 
-    /// Like [`Self::survey`], and drops `turn` as soon as the next server's survey may begin.
+    /// Like [`Self::survey`], and drops `turn` as soon as policy discovery at the next server may begin.
     pub(crate) async fn survey_in_turn(
         &self,
         connection: &mut UpstreamConnection,
@@ -138,7 +141,8 @@ impl ServiceAccount {
         self.survey_within(connection, Depth::Full, self.budget(limit), Some(turn)).await
     }
 
-    /// Waits until the server answers a search that needs no login. If it is silent, that counts as a failed survey.
+    /// Waits until the server answers a search that needs no login. If it is silent, that counts as a failed policy
+    /// discovery.
     pub(crate) async fn await_response(
         &self,
         connection: &mut UpstreamConnection,
@@ -154,11 +158,11 @@ impl ServiceAccount {
         }
     }
 
-    /// Lets one session run the survey while the others wait for its result.
+    /// Lets one session run policy discovery while the others wait for its result.
     ///
-    /// After a failed survey, reads fail at once for a while, so that not every login waits for a slow directory. But
-    /// the first login gives a survey only half a second. If that was too short, it says nothing about a read that has
-    /// more time, such as that of the help desk.
+    /// After policy discovery has failed, account reads fail at once for a while, so that not every login waits for a
+    /// slow directory. But the first login allows discovery only half a second. If that was too short, a read that has
+    /// more time, such as that of the help desk, may still succeed.
     pub(super) async fn survey_once(
         &self,
         connection: &mut UpstreamConnection,
@@ -203,8 +207,8 @@ impl ServiceAccount {
             Ok(directory) => Survey::Known(directory.clone()),
             Err(error) => Survey::Failed {
                 at: self.clock.now(),
-                // A login just after the start gives its survey half a second. If that is too short, the accounts are
-                // not unreadable: the full survey, which is under way, decides that.
+                // A login just after the start allows policy discovery half a second. If that is too short, do not
+                // report the accounts as unreadable: the full discovery, which is under way, decides that.
                 access: if depth == Depth::Brief && error.is_temporary() {
                     self.public_access(server)
                 } else {
@@ -217,7 +221,8 @@ impl ServiceAccount {
             },
         };
         let mut surveys = self.surveys.lock();
-        // A full survey may have ended meanwhile, and it knows more.
+        // A full policy discovery may have ended meanwhile. Keep its result, which is more complete than this brief
+        // one.
         if let (Depth::Brief, Some(Survey::Known(directory))) = (depth, surveys.get(server)) {
             return Ok(directory.clone());
         }
@@ -236,7 +241,8 @@ impl ServiceAccount {
             ReadError::Failed(_) | ReadError::Exchange(_) => ReadError::TakesNoBinds(Box::new(error)),
             other => other,
         })?;
-        // What a rejection of the next login means depends on the kind of directory.
+        // Let discovery at the next server begin only once the kind of directory is known, because the meaning of a
+        // rejected login depends on it.
         turn.take_if(|_| self.kind_of_any_server().is_some());
         let answer = self.search(connection, Search::of_entry("", policy_discovery::ROOT), deadline).await?;
         let answered_at = DirectoryTime::of_unix(self.clock.since_1970());

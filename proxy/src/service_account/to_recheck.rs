@@ -1,8 +1,9 @@
-//! The accounts whose reads have revealed something that the survey's sample missed.
+//! The accounts whose reads have revealed something that policy discovery missed in its sample of accounts.
 //!
-//! The client chooses which account is read, so a read does not change what is reported about a server. It only names
-//! the account to the survey, which reads it again for itself. An entry counts only within the base DNs, and for a gap
-//! in protection only after a login. Otherwise, any client could raise the alarm with the DN of a contact.
+//! The client chooses which account is read, so a read does not change what is reported about a server. The read only
+//! passes the account's name to policy discovery, which reads the account again. An entry counts only within the base
+//! DNs, and for a gap in protection only after a login. Otherwise, any client could raise the alarm with the DN of a
+//! contact.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use super::ServiceAccount;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
     Gap(UnprotectedReason),
-    /// A policy that locks sooner than any that the survey could list.
+    /// A lockout policy that locks sooner than any that policy discovery could list.
     StricterPolicy,
 }
 
@@ -25,7 +26,7 @@ pub(super) enum Finding {
 pub(super) struct AccountsToRecheck {
     /// For each server name and each finding, the bind name of one account that shows the finding.
     known: Mutex<HashMap<Arc<str>, BTreeMap<Finding, String>>>,
-    /// Asks for a survey.
+    /// Requests a new run of policy discovery.
     pub(super) survey_request: Notify,
 }
 
@@ -43,7 +44,7 @@ impl ServiceAccount {
 }
 
 impl AccountsToRecheck {
-    /// Keeps an account that shows what the last survey did not find.
+    /// Records an account that shows something that the last policy discovery did not find.
     pub(super) fn note(&self, server: &Arc<str>, finding: Finding, dn: &str) {
         self.known.lock().entry(server.clone()).or_default().insert(finding, dn.to_owned());
         self.survey_request.notify_one();
@@ -53,7 +54,7 @@ impl AccountsToRecheck {
         self.known.lock().get(server).cloned().unwrap_or_default()
     }
 
-    /// Forgets an account that no longer shows the finding.
+    /// Forgets an account that no longer shows the problem for which it was recorded.
     pub(super) fn dismiss(&self, server: &str, finding: Finding, dn: &str) {
         if let Some(known) = self.known.lock().get_mut(server) {
             known.retain(|other, witness| (*other, witness.as_str()) != (finding, dn));

@@ -11,12 +11,12 @@ pub(super) struct ClientSide {
     pub(super) transport: Transport,
     /// Bytes from the client that are not processed yet.
     pub(super) unread: Vec<u8>,
-    /// While it is not empty, nothing more is read from the directory, so that a slow client delays only its own
-    /// answers.
+    /// The bytes that wait to be sent to the client. While there are any, nothing more is read from the directory, so
+    /// that a slow client delays only its own answers.
     outbox: Outbox,
     /// The proxy's own answers that wait for the end of a message which the directory is still sending.
     pub(super) between_messages: Vec<u8>,
-    /// While it is set, nothing is written to the client.
+    /// A future that delays the client's answers. Until it resolves, nothing is written to the client.
     hold: Option<Hold>,
     /// True from the end of a TLS handshake until the client sends its first data.
     pub(super) is_new_to_tls: bool,
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn holding_an_answer_does_not_delay_other_clients() {
+    async fn delaying_one_clients_answer_does_not_delay_other_clients() {
         let on_one_event_loop = async {
             let (release, released) = oneshot::channel();
             let mut held = answer(Some(Box::pin(async { released.await.unwrap() }))).await;

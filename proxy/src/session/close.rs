@@ -12,7 +12,7 @@ use crate::refusal::End;
 const LAST_ANSWERS_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// `is_orderly` is true if the client may still be sending, see [`super::Next::Disconnect`].
+    /// Closes the session. `is_orderly` is true if the client may still be sending, see [`super::Next::Disconnect`].
     pub(super) async fn close(mut self: Box<Self>, end: End, is_orderly: bool) {
         if is_orderly {
             self.client.queue().extend(end.notice().iter().flatten());

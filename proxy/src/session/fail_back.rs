@@ -23,7 +23,8 @@ const MAX_WAIT_FOR_IDLE: Duration = Duration::from_secs(5);
 impl Session {
     /// Starts the fail-back if a standby has refused a write, with a referral or `unwillingToPerform` (53).
     pub(super) fn note_failed_request(&self, request: u8, result: u32) {
-        // Of the extended operations, those that a standby refuses are password changes and transactions.
+        // Extended operations count as writes here, because those that a standby rejects are password changes and
+        // transactions.
         let is_write = matches!(
             request,
             op::ADD_REQUEST | op::MODIFY_REQUEST | op::DELETE_REQUEST | op::MODIFY_DN_REQUEST | op::EXTENDED_REQUEST

@@ -9,7 +9,8 @@ use crate::directory_server::target::addresses::Address;
 
 pub struct Findings {
     pub address: Arc<Address>,
-    /// True if the search tests a standby, in which case an empty result is not passed to the client.
+    /// True if the search tests whether a standby that looks empty has its entries. An empty result is then not passed
+    /// to the client.
     pub is_test: bool,
     /// True if the search has found entries other than containers. Containers prove nothing, because an incomplete
     /// server has them too.

@@ -74,7 +74,7 @@ impl Session {
     /// is lost.
     ///
     /// A server at its limit of connections fails every health check, but still serves the clients that it has. Without
-    /// this test, they would all be disconnected from a server that works for them.
+    /// a test on an open connection, those clients would all be disconnected from a server that works for them.
     async fn test_connection(&mut self) -> bool {
         let is_idle =
             matches!(self.link.login(), Login::Bound(_)) && matches!(self.phase(), Phase::Idle | Phase::IdleAttached);
@@ -96,7 +96,8 @@ impl Session {
         }
     }
 
-    /// Returns whether the session should leave its server. For a shared connection, the sharing group decides.
+    /// Returns whether the session should leave its server. For a shared connection, the group of sessions that share
+    /// it decides.
     pub(super) fn advice(&self) -> Advice {
         match self.link.attached() {
             Some(Attachment::Own(own, _)) => self.worker.pool.routing.advice(own),

@@ -15,7 +15,8 @@ use crate::upstream::attachment::Attachment;
 use crate::worker::READ_BYTES;
 use crate::worker::request_budget::RequestBudget;
 
-/// How often an overdue request checks whether other requests are waiting for the memory that it has reserved.
+/// How often a large request that has exceeded its time limit checks whether other requests are waiting for the memory
+/// that it has reserved.
 const OVERDUE_RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Space for the control that carries the client's address.
 const ADDRESS_CONTROL_BYTES: usize = 512;
@@ -73,8 +74,9 @@ impl Session {
         self.large_request.take_if(|large| matches!(large.room, Room::Awaited(_)));
     }
 
-    /// Returns whether the request is a large one, which [`Self::send_in_place`] then sends without a copy. The allocator
-    /// keeps what is freed for each thread, so copies would cost several times the budget.
+    /// Returns whether the request is a large one, which [`Self::send_in_place`] then sends without a copy. The
+    /// allocator keeps freed memory for each thread, so copies would use several times the memory budget for large
+    /// requests.
     pub(super) fn forward_in_place(&mut self, request: &[u8]) -> bool {
         let Some(large) = self.large_request.as_mut().filter(|_| request.len() > READ_BYTES) else { return false };
         large.is_forwarded = true;

@@ -18,7 +18,7 @@ use crate::worker::Worker;
 /// One listener. A reload of the configuration does not change it, because changes to listeners need a restart.
 pub struct ListenerContext {
     pub name: Arc<str>,
-    /// Its index in `listeners` of the configuration. `None` for the logins of the status page.
+    /// The listener's index in `listeners` of the configuration. `None` for the logins of the status page.
     pub position: Option<usize>,
     pub tls: ListenerTls,
     /// True if clients must start TLS before any other request.
@@ -28,7 +28,7 @@ pub struct ListenerContext {
     pub when_down: WhenDown,
     /// The PROXY header, and the networks from which it is trusted. `None` if the listener expects none.
     pub proxy_protocol: Option<(ProxyProtocolMode, Vec<Cidr>)>,
-    /// Set if the listener passes its connections on and has no LDAP sessions.
+    /// Set if the listener only relays its connections to another server, and so has no LDAP sessions.
     pub relay: Option<Arc<Relay>>,
     pub metrics: ListenerMetrics,
 }

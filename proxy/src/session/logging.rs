@@ -1,7 +1,8 @@
 //! Records the session's operations in the access log.
 //!
-//! The record of a request begins when the session first looks at it. If the request is forwarded, the record moves into
-//! its [`Outstanding`](super::state::Outstanding). Binds and the proxy's own answers end it here.
+//! The record of a request begins when the session first looks at it. If the request is forwarded, the record moves
+//! into its [`Outstanding`](super::state::Outstanding). The record of a bind, or of a request that the proxy answers
+//! itself, is completed in this module.
 
 use std::sync::Arc;
 
@@ -23,12 +24,13 @@ pub(super) struct Logging {
     connection: Arc<Connection>,
     /// The identity that the last bind asked for.
     last_bind: Identity,
-    /// The request that the session is working on, and has neither answered nor made outstanding.
+    /// The log record of the request that the session is working on, and has neither answered nor forwarded.
     current: Option<Pending>,
 }
 
 impl Session {
-    /// Begins the record of a request, unless it has one from an earlier pass in which it had to wait.
+    /// Begins the access log record of a request, unless the record exists because the request was looked at before and
+    /// had to wait.
     #[inline(never)]
     pub(super) fn begin_record(&mut self, message: &[u8], peek: &Peek, began: Precise) {
         let Self { logging, address, listener, link, worker, client, .. } = self;
@@ -80,7 +82,7 @@ impl Session {
         }
     }
 
-    /// Notes the answer to the current request. A later one replaces it.
+    /// Notes the answer to the current request. If another answer is noted later, it replaces this one.
     pub(super) fn record_ending(&mut self, ending: Ending) {
         if let Some(record) = self.record() {
             record.set_ending(ending);

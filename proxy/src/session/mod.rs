@@ -1,10 +1,10 @@
 //! Serves one client.
 //!
-//! A pass over the two sockets ([`pump`]) moves requests ([`requests`]) and answers ([`responses`]). Work that has to
-//! wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS ([`start_tls`]), getting an upstream
-//! connection ([`attach`]), a SASL security layer ([`tunnel`]), closing ([`close`]). Only its [`UpstreamLink`] changes
-//! the login and the upstream connection. A request that the directory does not answer ends the session
-//! ([`unanswered`]).
+//! A pass over the client's and the directory's sockets ([`pump`]) moves requests ([`requests`]) and answers
+//! ([`responses`]). Work that has to wait is a [`SessionStep`] with a module of its own: a bind ([`bind`]), StartTLS
+//! ([`start_tls`]), getting an upstream connection ([`attach`]), a SASL security layer ([`tunnel`]), closing
+//! ([`close`]). Only the session's [`UpstreamLink`] changes the login and the upstream connection. A request that the
+//! directory does not answer ends the session ([`unanswered`]).
 
 pub mod attach;
 pub mod bind;
@@ -65,7 +65,8 @@ pub struct Session {
     worker: Rc<Worker>,
     listener: Arc<ListenerContext>,
     handle: Rc<SessionHandle>,
-    /// Includes the application that the listener belonged to at the latest bind.
+    /// Where the client's binds come from. Includes the named application that the listener belonged to at the latest
+    /// bind.
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
@@ -78,7 +79,8 @@ pub struct Session {
     logging: Option<Box<Logging>>,
 }
 
-/// Work that a pass over the sockets cannot do without waiting.
+/// Work that has to wait for something, and so cannot be done in the session's non-blocking pass over its client and
+/// upstream sockets.
 #[derive(Debug)]
 pub enum SessionStep {
     /// The client disconnected or sent an unbind.
@@ -93,7 +95,7 @@ pub enum SessionStep {
     StartTls {
         message_id: u32,
     },
-    /// The next request, which has this header, needs an upstream connection.
+    /// The next request needs an upstream connection. The variant holds that request's header and class.
     Attach(Peek, Class),
     /// The client uses a SASL security layer, so its bytes are no longer LDAP.
     Tunnel,
@@ -141,7 +143,8 @@ impl Session {
     pub async fn run(mut self: Box<Self>) {
         let (end, is_orderly) = loop {
             let step = match poll_fn(|cx| self.poll_pass(cx)).await {
-                // Nearly every session ends here. Allocating and wiping the future of a step for that is a waste.
+                // Nearly every session ends here. Handle this step directly, because allocating a future for it and
+                // wiping that memory afterwards would be a waste.
                 SessionStep::Closed(end) => {
                     self.handle.work();
                     break (end, false);

@@ -30,7 +30,8 @@ impl Session {
         match tokio::time::timeout(OUTSTANDING_GRACE, finishing).await {
             Ok(None) => {}
             Ok(Some(SessionStep::UpstreamLost(detail))) => match self.lose_upstream(&detail) {
-                // A bound session can continue here, because the waiting bind gives it a new identity.
+                // The upstream connection is lost. Even a logged-in session can continue here, because the bind that is
+                // waiting gives it a new identity.
                 Next::Continue | Next::Disconnect(End::Closed(Closing::LoginLost)) => self.link.drop_connection(),
                 end => return end,
             },
@@ -42,7 +43,8 @@ impl Session {
                     }
                 }
                 if !matches!(tokio::time::timeout(OUTSTANDING_GRACE, self.end_message()).await, Ok(Ok(()))) {
-                    // The client could not tell where the next answer begins.
+                    // The client has received only a part of an answer, so it could not tell where the next answer
+                    // begins.
                     return Next::End(Closing::AnswerCutShort.into());
                 }
                 let flushed = poll_fn(|cx| self.poll_flush_upstream(cx));
@@ -54,7 +56,7 @@ impl Session {
         Next::Continue
     }
 
-    /// Passes on the rest of the message that the client has a part of, and nothing behind it.
+    /// Passes on the rest of the directory's message that the client has received in part, and no later message.
     async fn end_message(&mut self) -> Result<(), ()> {
         poll_fn(|cx| {
             let worker = self.worker.clone();

@@ -31,8 +31,8 @@ impl Session {
         true
     }
 
-    /// Returns true if the search cache may hold results that a local client got because of its address, and that this
-    /// client would not get.
+    /// Returns true if the search cache may hold results that the directory gave to a client on the proxy's host
+    /// because of that client's address, and that this client would not get.
     pub(super) fn must_not_share_anonymous_results(&self) -> bool {
         self.is_remote() && self.worker.with_settings(|settings| settings.targets.refuses_remote_anonymous())
     }

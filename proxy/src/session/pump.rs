@@ -1,8 +1,8 @@
-//! One pass over the two sockets of a session: writes the backlogs, reads, processes requests and answers, and writes
-//! again, until both sockets would block or a [`SessionStep`] is necessary.
+//! One pass over the client and upstream sockets of a session: writes the bytes that are waiting, reads, processes
+//! requests and answers, and writes again, until both sockets would block or a [`SessionStep`] is necessary.
 //!
-//! Reads use the worker's buffers, so an idle session owns none. Bytes that a socket does not accept at once go to a
-//! backlog, and while one side has a backlog, nothing more is read for it.
+//! Reads use the worker's buffers, so an idle session owns no buffer. Bytes that a socket does not accept at once go to
+//! a backlog, and while a socket has a backlog, nothing more is read that would have to be written to it.
 
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
@@ -27,7 +27,8 @@ use crate::worker::{READ_BYTES, Scratch};
 const FAIRNESS_BUDGET_BYTES: usize = 16 * 1024;
 /// Answers are only relayed, so this many answer bytes cost as much time as one request byte.
 const ANSWER_BYTES_PER_REQUEST_BYTE: usize = 16;
-/// A read from the directory may always take this many bytes, however much is buffered for an anonymous client.
+/// The minimum size of a read from the directory, no matter how many bytes are already buffered for an anonymous
+/// client.
 const MIN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
@@ -106,7 +107,7 @@ impl Session {
             // A client that does not read its answers is stalled, even if operations are outstanding.
             _ if self.client.is_stalled() => Phase::Stalled,
             _ if self.operations.are_all_endless() && !self.link.is_mid_message() => Phase::Listening,
-            // The start of a request does not count as outstanding, so a client that never completes it is idle.
+            // A partly received request does not count as outstanding, so a client that never completes it is idle.
             _ if self.is_answering() => Phase::Working,
             Some(_) if *self.link.login() == Login::SaslUnderWay => Phase::Exchanging,
             Some(_) if self.link.login().is_anonymous() && self.link.is_tied_to_connection() => Phase::Continuing,
@@ -176,7 +177,8 @@ impl Session {
             || self.client.is_stalled()
             || self.link.attached().is_some_and(|attached| attached.queued_len() > 0);
         if blocked || self.worker.with_settings(|settings| self.operations.len() >= settings.max_pipelined) {
-            // The rest of a request may have arrived already, so its deadline must not apply.
+            // The rest of a partly read request may be waiting in the socket already, so the deadline for receiving it
+            // must not apply.
             self.handle.stop_awaiting_rest();
             self.stop_awaiting_room();
             return Poll::Pending;
@@ -267,7 +269,7 @@ impl Session {
             bytes.copy_within(taken.bytes.., 0);
         }
         if taken.saw_bind {
-            // Without this, a password would remain in the memory behind the new end.
+            // Wipe the bytes past the buffer's new end, or a password would remain in that memory.
             bytes[left..].zeroize();
         }
         bytes.truncate(left);
@@ -295,9 +297,9 @@ impl Session {
             Some(_) | None => None,
         };
         self.client.send(cx, to_client);
-        // Return the step in preference to the lost connection: the step's request, such as a bind, may have been
-        // removed from the buffer already, and would never be answered. The loss is noticed again at the next use of
-        // the connection.
+        // If there is a step to run and the upstream connection was also lost, return the step. The step's request,
+        // such as a bind, may have been removed from the buffer already, and would otherwise never be answered. The
+        // loss is noticed again at the next use of the connection.
         match (taken.step, lost) {
             (Some(step), _) => Err(step),
             (None, Some(error)) => Err(SessionStep::UpstreamLost(error.to_string())),

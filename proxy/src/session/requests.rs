@@ -33,7 +33,8 @@ pub(super) struct Taken {
     pub(super) saw_bind: bool,
 }
 
-/// The time at which a pass started. The clock is read once, for decisions and for measurements.
+/// The time at which the session began to process a batch of requests. The clock is read once, for decisions and for
+/// measurements.
 #[derive(Clone, Copy)]
 struct Moment {
     began: Precise,
@@ -52,8 +53,8 @@ pub(super) enum Handled {
 
 /// Size limit of a request from a client that is not logged in. It is that of slapd; Samba's is 250 KiB.
 const MAX_UNAUTHENTICATED_MESSAGE_BYTES: usize = 256 * 1024;
-/// Limit for the proxy's own answers in one read. The client must accept them before more requests are processed,
-/// because the answers to many short binds are longer than the binds.
+/// The size limit for the answers that the proxy itself generates for one read of requests. The client must accept them
+/// before more requests are processed, because the answers to many short binds are longer than the binds.
 const MAX_OWN_ANSWER_BYTES: usize = 4 * 1024;
 
 impl Session {
@@ -67,7 +68,7 @@ impl Session {
             (settings.max_message_bytes, settings.max_pipelined, !settings.logged_operations().is_empty())
         });
         // A session keeps recording its binds when a reload disables the access log, because the next reload may enable
-        // it again.
+        // the log again.
         let is_recorded = has_access_log || self.logging.is_some();
         let limit = if self.link.login().is_unauthenticated() {
             configured.min(MAX_UNAUTHENTICATED_MESSAGE_BYTES)
@@ -197,8 +198,8 @@ impl Session {
             // The operations finish or are abandoned before the bind is processed (RFC 4511 section 4.2.1).
             return Handled::Needs(SessionStep::FinishOutstanding);
         }
-        // An application keeps its connections for days, and a reload may have defined it as a named application
-        // meanwhile.
+        // Look up the listener's named application again at each bind. An application keeps its connections for days,
+        // and a reload may have defined it as a named application meanwhile.
         let application = self.worker.with_settings(|it| it.applications.of_listener(self.listener.position?));
         self.source = self.source.with_application(application);
         let parsed = bind_request::parse(request, peek).ok();

@@ -83,7 +83,8 @@ impl Session {
         PassedOn { unchanged: pass_from..at, lost }
     }
 
-    /// Inserts the proxy's own waiting answers into the stream, if it is between two messages of the directory.
+    /// Inserts the waiting answers that the proxy itself has generated into the stream to the client, if that stream is
+    /// between two messages of the directory.
     fn insert_own_answers(&mut self, passed: &[u8], pass_from: &mut usize, to_client: &mut Vec<u8>) {
         if !self.client.between_messages.is_empty() && !self.link.is_mid_message() {
             to_client.extend_from_slice(&passed[*pass_from..]);
@@ -109,7 +110,8 @@ impl Session {
         self.answer_between_messages(&answer);
     }
 
-    /// Passes on a final answer that was withheld.
+    /// Passes on the final answer of a search, which was withheld from the client while a standby server was being
+    /// tested.
     pub(super) fn pass_withheld(&mut self, message: &[u8], peek: &Peek) {
         let mut tally = Tally::default();
         self.take_answer(message, peek, self.worker.now(), &mut tally);
@@ -117,7 +119,8 @@ impl Session {
         self.answer_between_messages(message);
     }
 
-    /// Adds a final answer to the group in `tally`. If it differs, counts that group first and starts a new one.
+    /// Adds a final answer to `tally`, which counts consecutive answers of the same kind. If this answer is of another
+    /// kind, the tally is first added to the metrics and reset.
     fn tally(&mut self, tally: &mut Tally, answered: AnswerKey) {
         if tally.key != Some(answered) {
             self.count_tally(std::mem::take(tally));

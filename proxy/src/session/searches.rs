@@ -1,4 +1,4 @@
-//! Answers searches from the search cache, and informs that cache of the answers and writes that pass through the
+//! Answers searches from the search cache, and informs the search cache of the answers and writes that pass through the
 //! session.
 
 use std::future::poll_fn;
@@ -32,13 +32,13 @@ pub(super) struct Searches {
     /// The deadline for waiting for an identical search. Set once the next search has begun to wait.
     waits_until: Option<ProcessTick>,
     /// True after an extended operation that may have changed the connection. After Active Directory's fast bind, for
-    /// example, a login has no rights, so its answers are not those of other logins of the same name.
+    /// example, a login has no rights, so its search results differ from those of other logins of the same name.
     pub(super) has_sent_stateful_extended: bool,
     /// True if the last bind was sent with `cache.requestPasswordPolicy: Never`. The proxy then may not know that the
-    /// user must change the password first, and would serve from the cache what the directory refuses. It is recorded
+    /// user must change the password first, and would serve from the cache what the directory refuses. The flag is set
     /// at the bind, because a reload that changes the setting says nothing about earlier logins.
     login_is_unchecked: bool,
-    /// The cluster time just before the last bind was sent.
+    /// The time just before the last bind was sent, on the clock that the cluster members share.
     logged_in: Tick,
 }
 
@@ -94,7 +94,7 @@ impl Session {
         handled
     }
 
-    /// Call it before a simple bind is sent.
+    /// Records the time and the settings of a login for the search cache. Call it before a simple bind is sent.
     pub(super) fn note_bind_for_searches(&mut self) {
         let asks = self.worker.with_settings(|settings| settings.config.cache.request_password_policy);
         self.searches.login_is_unchecked = asks == RequestPasswordPolicy::Never;
@@ -153,10 +153,11 @@ impl Session {
             }
         });
         match tokio::time::timeout(now.until(until), waiting).await {
-            // Do not wait a second time. If that answer was not cached, the next will not be either, and the waiting
-            // clients would reach the directory one after the other.
+            // Do not wait for an identical search a second time. If the first one's answer was not cached, the next
+            // will not be either, and the waiting clients would reach the directory one after the other.
             Ok(Ok(Ok(()))) | Err(_) => self.searches.waits_until = Some(now),
-            // The client whose search we waited for has left. One of the waiting sessions now sends the search for all.
+            // The client that sent the identical search has left. One of the waiting sessions now sends the search for
+            // all of them.
             Ok(Ok(Err(_))) => {}
             Ok(Err(SessionStep::UpstreamLost(detail))) => return self.lose_upstream(&detail),
             Ok(Err(_)) => return Next::End(End::Client),
@@ -164,7 +165,7 @@ impl Session {
         Next::Continue
     }
 
-    /// Tracks the request that was just forwarded, if it may change the directory.
+    /// Lets the search cache track the request that was just forwarded, if it may change the directory.
     pub(super) fn watch_write(&mut self, request: &[u8], peek: &Peek) {
         if let Some(write) = Write::of(&self.worker.shared.searches, request, peek) {
             self.operations.watch_last(Watched::Write(write));

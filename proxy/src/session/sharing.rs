@@ -8,10 +8,10 @@ use crate::worker::READ_BYTES;
 /// How a request may reach the directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// On any connection with the same identity.
+    /// The request may use any connection with the same identity.
     Shared,
-    /// A paged search. It may use any connection with the same identity, but only one client at a time pages on a
-    /// connection.
+    /// A paged search. It may use any connection with the same identity, but only one client at a time may run paged
+    /// searches on a connection.
     Paged,
     /// Needs a connection of its own: the directory ties the request's effect to the connection, or the proxy does not
     /// know the request.
@@ -39,8 +39,9 @@ impl Class {
     }
 }
 
-/// Returns whether a request of class [`Class::Shared`] cannot make the directory close the connection. Anonymous clients
-/// share only these, or a client without an account could end the operations of all others.
+/// Returns whether a request of class [`Class::Shared`] cannot make the directory close the connection. Anonymous
+/// clients send only such requests on shared connections. Otherwise, a client without an account could end the
+/// operations of all others.
 pub(super) fn is_harmless(request: &[u8], peek: &Peek) -> bool {
     /// The controls that Java sends with every search: ManageDsaIT, not critical.
     const MANAGE_DSA_IT: &[u8] = b"\xA0\x1B\x30\x19\x04\x172.16.840.1.113730.3.4.2";

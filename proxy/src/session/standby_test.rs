@@ -1,10 +1,11 @@
-//! Lets an anonymous search test a standby that may be incomplete, while the database of the primary does not work.
+//! Lets an anonymous search test whether a standby server has the data, while the database of the primary server does
+//! not work.
 //!
-//! A standby that was loaded from LDIF has no `contextCSN`, and looks like a replica in the middle of its first copy.
-//! A login can show that it has the data, but a client that first searches for the user's DN never sends one. If the
-//! search finds an entry, the standby takes over. If it finds nothing, the entry may be missing only there, so the result
-//! is withheld until another search finds something. The client is not disconnected at once, because sssd begins each
-//! connection with a search for sudo rules, and would never get to the one for its user.
+//! A standby that was loaded from LDIF has no `contextCSN`, and looks like a replica in the middle of its first copy. A
+//! login can show that it has the data, but a client that first searches for the user's DN never gets as far as the
+//! login. If the search finds an entry, the standby takes over. If it finds nothing, the entry may be missing only
+//! there, so the result is withheld until another search finds something. The client is not disconnected at once,
+//! because sssd begins each connection with a search for sudo rules, and would never get to the search for its user.
 
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ impl Session {
         }
     }
 
-    /// Reports what a search has found. Returns true if the client must not get its result yet.
+    /// Reports what a search has found, as evidence of whether its server has the data. Returns true if the client must
+    /// not get the result yet.
     #[cold]
     pub(super) fn withholds_result(
         &mut self,
@@ -60,8 +62,9 @@ impl Session {
         true
     }
 
-    /// Passes the withheld results on if the standby has taken over. Disconnects the client if that has not happened in
-    /// time, or if another server can answer now.
+    /// Passes on the empty search results that were withheld while a standby server was tested, if that server has
+    /// taken over from the primary. Disconnects the client if that has not happened in time, or if another server can
+    /// answer now.
     pub(super) fn review_withheld_results(&mut self) -> Next {
         let Some((since, _)) = self.operations.withheld().next() else { return Next::Continue };
         if self.link.attached().is_some_and(|attached| attached.address().is_healthy()) {
@@ -90,8 +93,9 @@ impl Session {
         }
     }
 
-    /// Returns true if a request has waited since `since` for a primary whose standby is due for a test. If all clients
-    /// waited at the primary, none would send the search that tests the standby.
+    /// Returns true if a request has waited since `since` for the primary server, while a standby is due to be tested
+    /// for whether it has the data. If all clients kept waiting at the primary, none would send the search that tests
+    /// the standby.
     pub(super) fn waits_beside_untested_standby(&self, since: ProcessTick) -> bool {
         let now = self.worker.now();
         self.link.login().is_anonymous()

@@ -12,7 +12,8 @@ use crate::codec::frame::Peek;
 use crate::codec::op;
 use crate::search_cache::{Fetch, Write};
 
-/// An operation whose answer the search cache needs to see. The cache notices if it is dropped without an answer.
+/// An operation whose answer the search cache needs to see. The cache notices if this value is dropped before an answer
+/// has arrived.
 pub enum Watched {
     Search(Fetch),
     Write(Write),
@@ -24,14 +25,15 @@ pub enum Watched {
 pub struct Observers {
     pub watched: Option<Watched>,
     pub record: Option<Pending>,
-    /// Set for a search at a server that is not healthy.
+    /// What the search has found so far. Set only for a search at a server that is not healthy.
     pub findings: Option<Findings>,
-    /// The empty result of a search that has tested a standby.
+    /// The empty result of a search at a standby server that may be incomplete. It is withheld from the client until
+    /// the standby has shown that it has the data.
     pub withheld: Option<(Vec<u8>, Peek)>,
 }
 
 impl Observers {
-    /// Inspects the start of a non-final response.
+    /// Shows the start of a non-final response, such as a search entry, to each observer of the operation.
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if let Some(Watched::Search(fetch)) = &mut self.watched {
             fetch.add(message, peek);
@@ -123,14 +125,15 @@ impl Operations {
         }
     }
 
-    /// Starts recording the findings of the search that was just started.
+    /// Starts recording whether the search that was just started finds entries.
     pub fn observe_last(&mut self, findings: Findings) {
         if let Some(last) = self.list.back_mut() {
             last.observers.get_or_insert_default().findings = Some(findings);
         }
     }
 
-    /// Iterates over the withheld results, each with the time of its request.
+    /// Iterates over the empty search results that are withheld while a standby server is tested, each with the time of
+    /// its request.
     pub fn withheld(&mut self) -> impl Iterator<Item = (ProcessTick, &mut Option<(Vec<u8>, Peek)>)> {
         let all = self.list.iter_mut().filter_map(|it| Some((it.since, &mut it.observers.as_mut()?.withheld)));
         all.filter(|(_, withheld)| withheld.is_some())

@@ -47,7 +47,7 @@ impl Session {
                     Advice::Leave | Advice::Stay => {}
                 },
                 Command::CloseAged | Command::Drain => {}
-                // These commands concern LDAP requests, which the proxy cannot see here.
+                // These commands concern LDAP requests, which the proxy cannot see in a tunnel.
                 Command::Detach | Command::CloseExchange | Command::CloseUnfinished | Command::ExpireExtended => {}
             }
         }

@@ -56,7 +56,7 @@ impl Session {
     /// Waits until the client's connection may be closed.
     ///
     /// libldap tries its next address only if it cannot connect, and many applications reconnect only once. So if no
-    /// server can be reached, the port must close first.
+    /// server can be reached, the proxy must close its listening port before it disconnects the client.
     pub(super) async fn wait_before_closing(&self, end: &End) {
         let (is_lost, may_be_outage) = match end {
             End::Unanswered(Unanswered::ConnectionLost) | End::Explained(Closing::AnswerCutShort, _) => (true, true),

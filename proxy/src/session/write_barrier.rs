@@ -22,9 +22,10 @@ impl Session {
         self.hold_answers_and(async {});
     }
 
-    /// Like [`Self::hold_answers`], but also waits until the purge that was just made no longer invalidates new
-    /// failures. A purge has a timestamp slightly in the future, so an incorrect password that the client sent right
-    /// after its answer would not be cached.
+    /// Like [`Self::hold_answers`], for use right after a user's cached failures were cleared. The clearing has a
+    /// timestamp slightly in the future, and invalidates all failures up to that time. So this also waits until that
+    /// time has passed. Otherwise, an incorrect password that the client sent right after its answer would not be
+    /// cached.
     pub(super) fn hold_answers_after_purge(&mut self) {
         self.hold_answers_and(await_purge());
     }

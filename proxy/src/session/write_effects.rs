@@ -21,7 +21,7 @@ pub enum OnSuccess {
     PasswordSet(Box<PasswordChange>),
     /// The account is unlocked or created, so a password that was rejected before may be correct now.
     CredentialChanged(Box<[u8]>),
-    /// The write is part of a transaction, so its success only means that the directory has queued it.
+    /// The write is part of a transaction, so its success only means that the directory has queued the write.
     AtCommit(Box<Uncommitted>),
     Commit(TransactionId),
     Abort(TransactionId),
@@ -59,7 +59,7 @@ impl TransactionId {
 }
 
 impl OnSuccess {
-    /// Postpones the effect if its write belongs to a transaction.
+    /// Postpones this effect on the negative cache until the commit, if its write belongs to a transaction.
     pub(super) fn in_transaction(self, identifier: Option<&[u8]>) -> Self {
         match (self, identifier) {
             (effect @ Self::Nothing, _) | (effect, None) => effect,
@@ -83,7 +83,8 @@ impl OnSuccess {
         }
     }
 
-    /// Applies the effect, and returns whether cached failures were cleared. An unreadable result counts as a success.
+    /// Applies the effect of an answered write to the negative cache, and returns whether cached failures were cleared.
+    /// An unreadable result counts as a success.
     pub(super) fn answered(self, result: Option<u32>, open: &mut Transactions, gate: &Gate, now: ProcessTick) -> bool {
         let is_success = result.is_none_or(|result| result == code::SUCCESS);
         match self {

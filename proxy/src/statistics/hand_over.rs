@@ -32,7 +32,8 @@ impl Statistics {
                 self.announce(&Request::HandedOverCounts(counts)).await;
             }
             if is_complete {
-                // This member may be the last one that knows of an earlier handover.
+                // Pass on which other members have handed over their statistics, because this member may be the last
+                // one that knows.
                 let earlier = Request::HandedOverRuns(self.gate.handed_over_runs());
                 join(self.announce(&Request::HandedOver(own)), self.announce(&earlier)).await;
             }
@@ -45,13 +46,15 @@ impl Statistics {
         }
     }
 
-    /// Adds the counts of this member's state file, unless it has handed them over since that file was written.
+    /// Adds the counts from this member's state file to its statistics, unless it has handed those counts over to
+    /// another member since the file was written.
     pub(crate) async fn restore_saved_counts(&self) {
         let mut replies = Vec::new();
         if let Some(request) = self.gate.saved_counts_id().map(Request::WereCountsHandedOver) {
             replies = join_all(self.peers().iter().map(|peer| self.ask(peer, &request))).await;
         }
-        // The state file still marks its counts as final, so it must be written again.
+        // The state file still says that its counts are the last ones before a shutdown, so the file must be written
+        // again.
         if self.gate.restore_counts(replies.contains(&Some(Reply::Yes))) {
             self.gate.mark_dirty();
         }
@@ -61,8 +64,9 @@ impl Statistics {
         join_all(self.peers().iter().map(|peer| self.ask(peer, news))).await;
     }
 
-    /// A member announces its handover only to the members that it is connected to. Without this inquiry, a member that
-    /// was joining at that moment would mistake the departure for a crash, and report a gap in complete statistics.
+    /// Asks the other members whether those that are gone had handed over their statistics. A member announces its
+    /// handover only to the members that it is connected to. Without this inquiry, a member that was joining at that
+    /// moment would mistake the departure for a crash, and report a gap in complete statistics.
     pub(super) fn inquire_about_absent_members(self: &Arc<Self>) {
         let Some(absent) = self.gate.begin_handover_inquiry() else { return };
         for peer in self.peers() {
@@ -98,10 +102,11 @@ impl Statistics {
                     next += 1;
                     continue;
                 }
-                // The receiving member is leaving too, and hands over what it has accepted so far.
+                // The receiving member is leaving too, and will itself hand over the statistics that it has accepted so
+                // far.
                 Some(_) => {}
-                // An unresponsive member may still accept the parcel when it recovers. If the parcel were also sent to
-                // another member, it would count twice.
+                // An unresponsive member may still accept this part of the statistics when it recovers. If the part
+                // were also sent to another member, it would count twice.
                 None => {
                     next += 1;
                     is_complete = false;
@@ -120,8 +125,9 @@ impl Statistics {
         is_complete
     }
 
-    /// Counts that get no reply are also kept by this member. If the receiving member has accepted them after all,
-    /// their ID shows that at the next start.
+    /// Sends one part of the statistics to the member that takes them over. If the part holds the counts and gets no
+    /// reply, this member keeps the counts as well. If the receiving member has accepted them after all, their ID shows
+    /// that at this member's next start.
     async fn deliver(&self, heir: &Peer, request: &Request) -> Option<Reply> {
         let Request::Parcel(parcel @ Parcel::Counts(..)) = request else { return self.ask(heir, request).await };
         let Some(reply) = self.exchange(heir, &Request::Counts(parcel.clone(), self.gate.counts_id())).await else {
@@ -130,7 +136,7 @@ impl Statistics {
         };
         match message::decoded(&reply) {
             Some(reply) => Some(reply),
-            // Releases up to 0.9.0 reply with an error.
+            // Releases up to 0.9.0 reply to the request with the ID with an error, so send the counts without their ID.
             None => self.ask(heir, request).await,
         }
     }

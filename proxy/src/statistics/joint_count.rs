@@ -41,7 +41,8 @@ impl Statistics {
     async fn tell(self: Arc<Self>, peer: Peer, notices: Arc<[Notice]>) {
         for part in notices.chunks(NOTICES_PER_MESSAGE) {
             if self.ask(&peer, &Request::Binds(part.to_vec())).await.is_none() {
-                // If the member has exited meanwhile, it does not need the notices.
+                // If the other member has exited meanwhile, it does not need the notices of binds that could not be
+                // delivered.
                 if self.peers().iter().any(|now| now.run == peer.run && now.phase == MemberPhase::Joined) {
                     self.gate.joint_lockouts().note_dropped(self.gate.time().now());
                 }
@@ -51,8 +52,8 @@ impl Statistics {
         }
     }
 
-    /// Copies the peer's unsettled binds before its table, so that no bind is missed by moving into the table between
-    /// the two steps.
+    /// Copies another member's data for counting prevented lockouts: first the binds that it has not yet entered into
+    /// its table, then the table. In this order, no bind is missed by moving into the table between the two steps.
     async fn copy_table(&self, peer: &Peer) -> Option<()> {
         let joint = self.gate.joint_lockouts();
         let mut after = None;

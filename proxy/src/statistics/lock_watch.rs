@@ -38,8 +38,8 @@ impl Statistics {
         let mut watchers = asked.iter().zip(&replies).filter(|(_, reply)| **reply == Some(Reply::Yes));
         let is_first = peers.iter().all(|peer| peer.name.as_str() >= own_name);
         if watchers.any(|(peer, _)| peer.name.as_str() < own_name) {
-            // After a network partition, each side has its own searching member. The one whose name sorts first keeps
-            // the task.
+            // After a network partition, each side has its own member that searches for locked accounts. The one whose
+            // name sorts first keeps the task.
             state.reported_locks = None;
         } else if is_first && !state.is_leaving && replies.iter().all(|reply| *reply == Some(Reply::No)) {
             state.reported_locks.get_or_insert_default();
@@ -52,7 +52,8 @@ impl Statistics {
         self.state.lock().reported_locks = None;
     }
 
-    /// Returns nothing if another member took over the task during the search.
+    /// Records the locked accounts that a search has found, and returns the changes. Returns no changes if another
+    /// member took over the task of searching in the meantime.
     pub(crate) fn note_locks(&self, found: LockedAccounts) -> LockChanges {
         self.state.lock().reported_locks.as_mut().map(|reported| reported.update(found)).unwrap_or_default()
     }
@@ -101,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_lock_is_reported_once() {
+    fn each_lockout_that_a_search_finds_is_reported_once() {
         let mut locks = ReportedLocks::default();
         let mut read = |logins: &[&str], error: Option<&str>| -> Vec<String> {
             let account = |login: &&str| LockedAccount {

@@ -1,7 +1,7 @@
 //! The messages about statistics. They are sent as cluster queries, encoded with postcard.
 //!
-//! That format has no field names. So variants may be added at the end, but a change to any type within them needs a new
-//! bit beside [`FEATURES`](bindproxy_core::cluster::message::FEATURES).
+//! The postcard format has no field names. So variants may be added at the end, but a change to any type within them
+//! needs a new bit beside [`FEATURES`](bindproxy_core::cluster::message::FEATURES).
 
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::stats::joint::{Notice, Order, Snapshot};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::gate::{Age, CountsId, HandedOverCounts, Parcel};
 
-/// The first byte. The queries of the admin API are JSON, and never begin with it.
+/// The first byte of every statistics message. The queries of the admin API are JSON, and never begin with it.
 const MARK: u8 = 0;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub(super) enum Request {
     WatchesLocks,
     /// Asks for how long the member has been in shadow mode.
     ShadowAge,
-    /// Passes on the runs that are known to have handed over.
+    /// Passes on the IDs of the member processes that are known to have handed over their statistics.
     HandedOverRuns(Vec<NodeId>),
     /// Asks which of these member processes have handed over their statistics.
     WhichHandedOver(Vec<NodeId>),
@@ -41,7 +41,8 @@ pub(super) enum Request {
     HandedOverCounts(HandedOverCounts),
     /// Asks whether the counts in a state file were already handed over to some member.
     WereCountsHandedOver(CountsId),
-    /// The parcel with the counts. The receiving member records their ID in the same step in which it accepts them.
+    /// The part of a statistics handover that holds the counts, with their ID. The receiving member records the ID in
+    /// the same step in which it accepts the counts.
     Counts(Parcel, CountsId),
 }
 

@@ -18,7 +18,8 @@ impl Statistics {
     }
 }
 
-/// Returns `None` if no member has replied. The week in shadow mode then restarts, because an estimate could recommend
+/// Returns the longest time in shadow mode that any member has reported, or `None` if no member has replied. The
+/// recommended week in shadow mode then starts again, because a guessed time could lead the report to recommend
 /// enforcement after only an hour of shadow mode.
 fn age_of_cluster(replies: &[Option<Reply>]) -> Option<Age> {
     let ages = replies.iter().filter_map(|reply| match reply {
@@ -33,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_reply_from_a_member_increases_the_time_in_shadow_mode() {
+    fn the_clusters_time_in_shadow_mode_is_the_longest_that_a_member_reports() {
         let aged = |milliseconds| Some(Reply::ShadowAge(Age(milliseconds)));
         assert_eq!(age_of_cluster(&[aged(5), None, aged(9), Some(Reply::No)]), Some(Age(9)));
         assert_eq!(age_of_cluster(&[None, None]), None);

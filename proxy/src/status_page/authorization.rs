@@ -7,7 +7,7 @@ use super::cookie::Role;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Authorization {
     Allowed(Rights),
-    /// The account matches neither filter, or is gone.
+    /// The account matches neither of the LDAP filters that grant a role on the status page, or no longer exists.
     NotAllowed,
     /// An administrator has disabled the account, or the account has expired.
     Disabled,
@@ -21,7 +21,7 @@ pub(super) struct Rights {
 }
 
 impl Authorization {
-    /// `state` is `None` if the directory does not show it.
+    /// `state` is `None` if the directory does not show the account's state.
     pub(super) fn of(role: Option<Role>, state: Option<&AccountState>) -> Self {
         match role {
             None => Self::NotAllowed,
@@ -38,8 +38,9 @@ impl Rights {
     }
 }
 
-/// Ignores every state that incorrect passwords can cause, or an attacker could sign out the help desk. This covers a
-/// lockout and `NotNow`, which is also OpenLDAP's delay after a failure.
+/// Returns whether the account is disabled or has expired. States that incorrect passwords can cause do not count, or
+/// an attacker could sign out the help desk. These are a lockout and `NotNow`, which includes OpenLDAP's delay after a
+/// failure.
 fn is_disabled(state: &AccountState) -> bool {
     match state.status {
         AccountStatus::Disabled | AccountStatus::Expired => true,
@@ -54,8 +55,8 @@ fn is_disabled(state: &AccountState) -> bool {
 fn password_version(state: &AccountState) -> u64 {
     match state.changed {
         PasswordChange::Never | PasswordChange::Password(_) | PasswordChange::Hidden => state.password_version.bits(),
-        // The directory shows only that the entry was modified. If it records each login in the entry, the sign-in
-        // itself would end the session, so use only the account's ID.
+        // The directory shows only when the entry was modified, not when the password was. If it records each login in
+        // the entry, the sign-in itself would end the session, so use only the account's ID.
         PasswordChange::Entry(_) => u128::from_le_bytes(state.account.0) as u64,
     }
 }

@@ -17,11 +17,11 @@ pub(super) const NAME: &str = "__Host-bindproxy";
 /// Names the purpose of the keys, see [`bindproxy_core::store::Keys::derived`].
 pub(super) const KEY_CONTEXT: &str = "bindproxy 2026 status page: cookies and forms";
 
-/// The rights on the page. Each includes those before it.
+/// A visitor's rights on the status page. Each role includes the rights of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     Viewer,
-    /// May also clear cached failures.
+    /// May view the page and clear cached failures.
     Flusher,
 }
 
@@ -35,8 +35,8 @@ pub struct LoginCookie {
     pub role: Role,
     /// In seconds since 1970.
     pub ends: u64,
-    /// Stands for the account and the last change of its password, as the directory showed them at the sign-in. `None` if
-    /// it showed neither.
+    /// A value that identifies the account and its last password change, as the directory showed them at the sign-in.
+    /// `None` if the directory showed neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_version: Option<u64>,
     /// Random. Without it, a sign-in in the same second as an earlier one would get the cookie that was signed out.
@@ -46,7 +46,7 @@ pub struct LoginCookie {
 }
 
 impl LoginCookie {
-    /// Returns the token that is marked as spent at sign-out.
+    /// Returns the token that identifies this cookie in the list of signed-out sessions.
     pub fn token(&self) -> Token {
         let hash = blake3::Hasher::new()
             .update(&self.nonce.to_le_bytes())
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_cookie_of_an_earlier_release_is_read() {
+    fn a_login_cookie_of_an_earlier_release_is_still_accepted() {
         let content = r#"{"login":"jonas","dn":"uid=jonas,dc=example","role":"Viewer","ends":100}"#;
         let expected = LoginCookie { password_version: None, ..login(Role::Viewer) };
         assert_eq!(serde_json::from_str::<LoginCookie>(content).unwrap(), expected);

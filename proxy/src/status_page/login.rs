@@ -32,7 +32,7 @@ pub(super) fn path_after_dropped_form(next: &str) -> String {
     format!("{}&notice=notCleared", path(next, false))
 }
 
-/// What the sign-in form says about the request that led to it.
+/// The notice that the sign-in form shows about the request that led the visitor to it.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Notice {
@@ -129,8 +129,8 @@ enum LogInError {
 
 impl LogInError {
     /// Returns the status and the text for the person. An unknown account, a missing right and a wrong password get the
-    /// same text, so that it does not reveal which accounts exist or who works at the help desk. So does a throttled
-    /// password, or the text would tell an attacker which guesses the directory has checked.
+    /// same text, so that it does not reveal which accounts exist or who works at the help desk. A throttled password
+    /// gets that text too, or the text would tell an attacker which guesses the directory has checked.
     fn advice(&self) -> (StatusCode, &'static str) {
         const WRONG: &str = "That did not work. Check the name and password, and try again in a few seconds: after typos, even the \
              correct password can be rejected once. Only authorized accounts can view this page.";
@@ -169,7 +169,7 @@ impl Page {
         let groups = config.login.as_ref().ok_or(LogInError::NotNeeded)?;
         let people = &self.entrance.people;
         let person = people.named(name).await?.ok_or(LogInError::NotAllowed)?;
-        // Read before the bind, so that a change of the password in between ends the session.
+        // Read the account before the bind, so that a password change between the two ends the session.
         let Authorization::Allowed(rights) = people.authorization(&person.dn, groups).await? else {
             return Err(LogInError::NotAllowed);
         };

@@ -19,12 +19,12 @@ pub(super) enum Outcome {
         unreachable: Vec<String>,
         /// See [`FlushReport::lasting`].
         lasting: bool,
-        /// One sentence for each block that was lifted.
+        /// One sentence for each source whose soft lockout block was lifted.
         ended_blocks: Vec<String>,
     },
     /// The name is not that of exactly one user.
     NoMatch,
-    /// The form was sent before, and this member does not have that result.
+    /// The form was submitted before, and this member does not have the result of the first submission.
     Repeated,
 }
 

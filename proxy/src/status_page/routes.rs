@@ -152,7 +152,7 @@ async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -
     page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None, page.now()))
 }
 
-/// Returns the devices of a report, with the time at which counting began.
+/// Returns the report's devices that send incorrect passwords, with the time at which counting began.
 fn take_devices(report: &mut Report) -> Offenders {
     let mut devices = std::mem::take(&mut report.devices);
     devices.counted_since = devices.counted_since.or_else(|| report.counted_since.clone());

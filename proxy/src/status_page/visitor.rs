@@ -98,7 +98,8 @@ impl Entrance {
             (Some(groups), _) => {
                 let cookie = cookie::find(headers).ok_or(Refused::SignIn)?;
                 let signed = self.session(cookie).ok_or(Refused::SignIn)?;
-                // A member learns of sign-outs at the other members only just before it opens its listeners.
+                // A cluster member that is starting learns of sign-outs at the other members only just before it opens
+                // its listeners, so it cannot check a cookie until then.
                 if self.shared.gate.cluster().is_some() && !self.shared.status.started() {
                     return Err(Refused::Starting);
                 }
@@ -118,14 +119,14 @@ impl Entrance {
                 Ok(visitor(Some(signed.login.clone()), role, cookie, Some(signed.token())))
             }
             (None, Some(_)) => Err(Refused::SignInElsewhere),
-            // The configuration allows this only on a loopback address.
+            // The configuration allows a status page without a sign-in only on a loopback address.
             (None, None) if !has_local_host(headers) => Err(Refused::ForeignHost),
             (None, None) if is_root_or_own_user(peer, local).await => Ok(visitor(None, Role::Flusher, "", None)),
             (None, None) => Err(Refused::OtherUser),
         }
     }
 
-    /// Returns the keys for cookies and forms, which change with the key of the cache.
+    /// Returns the keys for cookies and forms, which change with the negative cache's hashing key.
     pub(super) fn signer(&self) -> Signer {
         Signer(self.shared.gate.cache().hasher().derived_keys(KEY_CONTEXT))
     }

@@ -1,5 +1,5 @@
 //! Writes times as people say them, as in `2 hours ago`. A page without scripts does not know the time zone of its
-//! reader, so times are given relative to now.
+//! visitor, so times are given relative to now.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The handshake with a client, in steps that wait for the scheduler.
+//! Performs the TLS handshake with a client in steps. Each step waits for its turn in the handshake scheduler.
 
 use std::future::poll_fn;
 use std::io;
@@ -46,7 +46,8 @@ pub async fn accept(
     readable.map_err(HandshakeError::NoHello)?;
     client_timeout = client_timeout.saturating_sub(asked.elapsed());
     let mut permit = scheduler.take(Stage::New).await;
-    // Skip clients that have disconnected. Signing for them would delay the next clients until those give up too.
+    // Skip clients that have disconnected. Computing the handshake signature for them would delay the next clients
+    // until those give up too.
     if has_left(&stream).await {
         let mut first = [0];
         stream.peek(&mut first).await.map_err(HandshakeError::NoHello)?;

@@ -66,7 +66,7 @@ pub(super) fn unverifiable(error: &CertificateError) -> Option<String> {
     Some(format!("is signed with {means}, which this proxy cannot verify"))
 }
 
-/// The remedy for what [`unverifiable`] finds.
+/// The suggested fix for the problem that [`unverifiable`] finds.
 pub const SIGN_AGAIN_REMEDY: &str = "have it signed with SHA-256, SHA-384 or SHA-512, by a CA with an RSA key of 2048 \
     bits or more or a key on P-256, P-384 or P-521";
 

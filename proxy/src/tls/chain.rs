@@ -101,8 +101,8 @@ impl Chain<'_> {
         }
     }
 
-    /// Returns the fault of the first certificate for which `means` returns a description of its signing algorithm or
-    /// key.
+    /// Returns the TLS error for the first certificate for which `means` returns a description of its signing algorithm
+    /// or key.
     fn signed_with(&self, means: impl Fn(&X509Certificate<'_>) -> Option<String>) -> Option<TlsFault> {
         means(&self.server).map(TlsFault::Signature).or_else(|| {
             let mut signed_by_others = self.intermediates.iter().filter(|one| one.subject() != one.issuer());
@@ -120,7 +120,8 @@ impl Chain<'_> {
         roots.chain(shown).find_map(|key| unusable_key(&key))
     }
 
-    /// Returns `None` if the server's own certificate is the one that is not valid at `time`.
+    /// Returns the error for a CA certificate that is not valid at `time`, or `None` if it is the server's own
+    /// certificate that is not valid.
     fn authority_not_valid(&self, time: UnixTime) -> Option<TlsFault> {
         let time = i64::try_from(time.as_secs()).ok()?;
         let period =

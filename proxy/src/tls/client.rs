@@ -11,8 +11,8 @@ use rustls::{ClientConfig, ClientConnection, HandshakeKind, NamedGroup};
 use super::p521::P521;
 use super::{Identity, MaterialError, Trust, provider, versions_from};
 
-/// The size of the TLS session cache for one upstream. A configuration connects to one server, which is one entry;
-/// rustls keeps up to eight tickets in it.
+/// The size of the TLS session cache for one upstream. Each TLS configuration connects to only one server, so the cache
+/// needs one entry, in which rustls keeps up to eight tickets.
 const REMEMBERED_SESSIONS: usize = 8;
 
 /// Builds the TLS configuration for one upstream. The server's certificate is always verified, by `trust`.

@@ -5,7 +5,7 @@ use x509_parser::asn1_rs::{Any, Class, FromBer as _, Tag};
 /// The kind of an ASN.1 value, as identified by its first two elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Also anything unknown, which is refused where it is used as a certificate.
+    /// A certificate, or any unknown value. An unknown value is rejected later, when it is used as a certificate.
     Certificate,
     Key,
     EncryptedKey,
@@ -18,7 +18,7 @@ pub(super) fn kind(value: &[u8]) -> Kind {
     let [(_, first), (_, second), ..] = &elements[..] else { return Kind::Certificate };
     match (first.tag(), second.tag()) {
         (Tag::Oid, _) => Kind::Pkcs7,
-        // The version: 3 for an archive (RFC 7292), 0 or 1 for a key.
+        // The first element is the version: 3 for a PKCS#12 archive (RFC 7292), 0 or 1 for a key.
         (Tag::Integer, _) if first.data == [3] => Kind::Pkcs12,
         (Tag::Integer, _) => Kind::Key,
         (Tag::Sequence, Tag::OctetString) => Kind::EncryptedKey,
@@ -26,7 +26,8 @@ pub(super) fn kind(value: &[u8]) -> Kind {
     }
 }
 
-/// Returns true if `contents` begin with a SEQUENCE. In a text, `0` is never followed by these bytes.
+/// Returns true if `contents` begin with an ASN.1 SEQUENCE. Its tag is also the character `0`, but in a text, that
+/// character is never followed by the length bytes that are checked here.
 pub(super) fn is_binary(contents: &[u8]) -> bool {
     matches!(contents, [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02 | 0x06, ..])
 }

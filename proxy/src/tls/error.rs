@@ -23,7 +23,7 @@ pub enum MaterialError {
     Damaged(String),
     #[error("certificate {position} in it cannot be read: {reason}")]
     BadCertificate {
-        /// Counted from 1, in the order of the file.
+        /// The position of the certificate in its file, counted from 1.
         position: usize,
         reason: String,
     },

@@ -44,7 +44,8 @@ pub enum TlsFault {
     #[error("it presents the certificate of \"{subject}\", valid from {not_before}, which is not the pinned one")]
     NotPinned {
         subject: String,
-        /// A recent date usually means that the server's certificate was renewed.
+        /// The start of the certificate's validity. A recent date usually means that the server's certificate was
+        /// renewed.
         not_before: String,
     },
     #[error("its certificate expired at {0}")]
@@ -53,12 +54,12 @@ pub enum TlsFault {
     NotYetValid(String),
     #[error("its certificate {} and not {wanted}", listed(names))]
     OtherName {
-        /// `serverName`, else `host`.
+        /// The name that the certificate must carry: the configured `serverName`, or else `host`.
         wanted: String,
-        /// The names in the certificate. There is at least one, and each would be accepted.
+        /// The names in the certificate. There is at least one, and each would be accepted as `serverName`.
         names: Vec<String>,
     },
-    /// No `serverName` can match.
+    /// The certificate names no host, so no `serverName` can match.
     #[error("its certificate has no subjectAltName with a host name, and the name in its subject does not count")]
     NoName { wanted: String },
     /// The IP address is written as a DNS name, as in `subjectAltName=DNS:192.0.2.1`.

@@ -89,7 +89,7 @@ impl MaterialFile {
             let value = der::split(contents).filter(|_| der::is_binary(contents));
             let (value, rest) = value.ok_or_else(|| damaged("it is binary (DER), and cut off or followed by text"))?;
             self.add_value(value)?;
-            // A download or an editor may have added a line end.
+            // Skip white space, because a download or an editor may have added a line ending after the binary value.
             contents = rest.trim_ascii_start();
         }
         Ok(())

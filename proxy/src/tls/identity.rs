@@ -18,7 +18,7 @@ const SECRET_CONTEXT: &str = "bindproxy 2026 TLS identity: secret of the private
 #[derive(Clone)]
 pub struct Identity {
     pub(super) certified: Arc<CertifiedKey>,
-    /// Known only to holders of the private key.
+    /// A secret derived from the private key, and so known only to the holders of that key.
     pub(super) secret: Zeroizing<[u8; 32]>,
 }
 

@@ -14,7 +14,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, LazyConfigAcceptor, StartHandshake};
 
-/// The configuration for clients, in two forms that share their certificate and their tickets.
+/// The TLS configurations for accepting clients: one with the P-384 key exchange and one without. Both use the same
+/// certificate and session tickets.
 #[derive(Clone, Debug)]
 pub struct ServerConfigs {
     pub without_p384: Arc<ServerConfig>,

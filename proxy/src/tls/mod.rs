@@ -1,7 +1,7 @@
 //! TLS on both sides: reads certificates and keys, builds the rustls configurations, and accepts clients.
 //!
-//! The cryptography provider (`aws-lc-rs`) is always named. The process-wide default of rustls would depend on what
-//! else is linked in.
+//! The cryptography provider (`aws-lc-rs`) is always specified explicitly. The process-wide default of rustls would
+//! depend on what else is linked in.
 
 mod accept;
 mod algorithms;

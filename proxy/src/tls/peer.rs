@@ -259,7 +259,7 @@ impl ServerCertVerifier for Verifier {
 
 impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // A member has only one certificate, so it needs no hint.
+        // A member has only one certificate, so it needs no hint about which CAs are accepted.
         &[]
     }
 

@@ -5,13 +5,13 @@ use zeroize::Zeroizing;
 
 use super::MaterialError;
 
-/// The library skips sections with a label that it does not know, such as PKCS7. So every section is passed to it with
-/// this label.
+/// The PEM parsing library skips sections with a label that it does not know, such as PKCS7. So every section is passed
+/// to it with this label.
 const KNOWN_LABEL: &str = "PRIVATE KEY";
 pub(super) const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
 
 pub(super) struct Section<'a> {
-    /// Counted from 1.
+    /// The line number in the PEM text, counted from 1.
     pub(super) line: usize,
     pub(super) label: &'a str,
     pub(super) octets: Zeroizing<Vec<u8>>,

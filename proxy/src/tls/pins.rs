@@ -4,7 +4,8 @@ use rustls::pki_types::CertificateDer;
 
 use super::validity::{Validity, validity};
 
-/// Returns the newest certificate of each subject in a file of pins. The others have a successor, which is pinned too.
+/// Returns the newest certificate of each subject in a file of pinned certificates. The older ones are left out,
+/// because their replacement is already pinned.
 pub fn without_successor(pinned: &[CertificateDer<'_>]) -> Vec<Validity> {
     let all: Vec<Validity> = pinned.iter().filter_map(|certificate| validity(certificate).ok()).collect();
     let has_successor =

@@ -90,7 +90,7 @@ impl fmt::Display for Sha256Fingerprint {
     }
 }
 
-/// The server chooses both texts, so escape them before printing.
+/// Returns the subject and the issuer. The server chooses both texts, so escape them before printing.
 pub fn subject_and_issuer(certificate: &CertificateDer<'_>) -> Option<(String, String)> {
     let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
     Some((parsed.subject().to_string(), parsed.issuer().to_string()))

@@ -17,13 +17,15 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::clock::{Clock, Precise};
 
-/// The maximum number of handshake steps in one round.
+/// The maximum number of handshake steps in one round of the event loop.
 pub const MAX_HANDSHAKE_STEPS_PER_ROUND: usize = 32;
-/// The time for steps in one round, unless the other work takes more than twice as long.
+/// The time that handshake steps may take in one round of the event loop. If the loop's other work takes more than
+/// twice as long, the steps get half as much time as that work.
 const MIN_STEP_TIME_PER_ROUND: Duration = Duration::from_millis(2);
 /// Handshakes pause while this many sessions wait for a connection to the directory.
 const LONG_QUEUE_SESSIONS: usize = 64;
-/// If the queue is still long after this time, the directory hangs or other clients fill it, and a pause is no help.
+/// The longest pause of handshakes. If the queue for directory connections is still long after this time, the directory
+/// hangs or other clients fill the queue, and pausing does not help.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 const PAUSE_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -34,7 +36,7 @@ pub(super) enum Stage {
     New,
 }
 
-/// The time and the number of steps that one round has used.
+/// The time and the number of handshake steps that one round of the event loop has used.
 #[derive(Clone, Copy, Debug)]
 struct Round {
     allowed: Duration,
@@ -81,7 +83,8 @@ pub struct HandshakeScheduler {
     backpressure: RefCell<Backpressure>,
 }
 
-/// The right to run one step, which must not wait. Dropping it counts the step.
+/// Permission to run one step of a TLS handshake. The step must not wait for anything. Dropping the permit counts the
+/// step toward the limits of this round of the event loop.
 #[must_use]
 pub(super) struct StepPermit<'a> {
     scheduler: &'a HandshakeScheduler,
@@ -168,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_round_is_limited_by_time_and_step_count_and_grows_with_other_work() {
+    fn handshake_steps_per_event_loop_round_are_limited_and_get_more_time_if_other_work_does() {
         let steps = |other_work_micros, step_micros| {
             let first = Round::after(Duration::from_micros(other_work_micros));
             let rounds =
@@ -183,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pause_ends_when_the_queue_is_short_or_the_time_limit_passes() {
+    fn handshakes_resume_when_the_queue_for_the_directory_is_short_or_the_pause_times_out() {
         let mut backpressure = Backpressure::default();
         let seen =
             [(63, 0), (64, 1), (63, 2), (64, 1_000), (900, 2_999), (900, 3_000), (64, 9_000), (0, 9_001), (64, 9_002)];

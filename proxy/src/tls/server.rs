@@ -23,7 +23,7 @@ pub enum ClientAuthentication {
     Required(Arc<RootCertStore>),
 }
 
-/// The hashing keys, which the members of a cluster share.
+/// The current and the previous hashing key of the negative cache, which the members of a cluster share.
 #[derive(Clone, Copy)]
 pub struct SharedKeys<'a> {
     pub current: &'a [u8; 32],
@@ -32,7 +32,8 @@ pub struct SharedKeys<'a> {
 
 /// Builds the configuration of LDAPS and StartTLS listeners, without ALPN (LDAP has none).
 ///
-/// Without `shared`, sessions are resumed only as long as this configuration is in use.
+/// Without the cluster's hashing keys in `shared`, TLS sessions can be resumed only as long as this configuration is in
+/// use.
 pub fn server_config(
     identity: Identity,
     clients: ClientAuthentication,
@@ -58,7 +59,7 @@ pub fn server_config(
             .with_client_cert_verifier(verifier.clone())
             .with_cert_resolver(certificate.clone());
         config.ticketer = tickets.clone();
-        // See `super::provider` for the order.
+        // Use the server's order of cipher suites. `super::provider` explains that order.
         config.ignore_client_order = true;
         config.session_storage = Arc::new(NoServerSessionStorage {});
         // One ticket per handshake: an LDAP client opens its connections one after the other.
@@ -72,7 +73,8 @@ pub fn server_config(
     Ok(ServerConfigs { without_p384: build(Arc::new(without_p384))?, with_p384: build(provider)? })
 }
 
-/// Derives keys that only a proxy with the same private key and the same rules for clients has.
+/// Derives the keys for session tickets. Only a proxy with the same private key and the same rules for client
+/// certificates derives the same keys.
 ///
 /// A resumed session shows no certificate in either direction. So the hashing key alone must not be enough to
 /// impersonate the proxy, and a client that was accepted under different rules must not be able to resume.

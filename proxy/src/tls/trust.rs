@@ -59,7 +59,7 @@ impl Trust {
     }
 }
 
-/// The usual verification, with errors that explain more.
+/// The usual verification of a certificate against CAs, with more informative errors.
 #[derive(Debug)]
 struct Signed {
     verifier: Arc<WebPkiServerVerifier>,

@@ -21,16 +21,16 @@ use crate::net::stream::Liveness;
 const ABANDON_MESSAGE_ID: u32 = i32::MAX as u32;
 
 pub enum Attachment {
-    /// A connection that no other session uses. As a member of a group, the session may share it later. Boxed,
-    /// so that the many sessions without one stay small.
+    /// A connection that no other session uses. If the session belongs to a group of sessions with the same identity,
+    /// it may share the connection later. Boxed, so that the many sessions without a connection stay small.
     Own(Box<ExclusiveConnection>, Option<Membership>),
     /// The connections of all sessions with the same identity.
     Shared(Channel),
 }
 
 impl Attachment {
-    /// Returns the connection if no other session uses it. The session leaves its group, because the caller may change the
-    /// identity of the connection.
+    /// Returns the connection if no other session uses it. The session leaves the group of sessions that may share
+    /// connections, because the caller may change the identity of the connection.
     pub fn own(&mut self) -> Option<&mut ExclusiveConnection> {
         match self {
             Self::Own(own, membership) => {
@@ -77,7 +77,8 @@ impl Attachment {
         }
     }
 
-    /// Returns the membership of a session that could give up its own connection now.
+    /// Returns the session's membership in the group of sessions with its identity, if it could give up its own
+    /// connection now and use the group's.
     pub fn could_share(&self) -> Option<&Membership> {
         match self {
             Self::Own(own, membership) => membership.as_ref().filter(|_| own.is_clean()),
@@ -85,7 +86,8 @@ impl Attachment {
         }
     }
 
-    /// Gives the connection of a logged-in session to its group, if it has one. No request may be outstanding.
+    /// Gives the connection of a logged-in session to the group of sessions with the same identity, if the session
+    /// belongs to one. No request may be outstanding.
     pub fn into_shared(self) -> Self {
         match self {
             Self::Own(mut own, Some(membership)) if own.is_clean() => {
@@ -168,11 +170,11 @@ impl Attachment {
         self.taint();
     }
 
-    /// Returns whether an answer without an operation may belong to an abandoned one.
+    /// Returns whether an answer that matches no outstanding operation may be a late answer to an abandoned one.
     pub fn expects_strays(&self) -> bool {
         match self {
             Self::Own(own, _) => own.expects_strays,
-            // A channel gets only answers to requests of its session.
+            // On a shared connection, a session gets only answers to its own requests.
             Self::Shared(_) => true,
         }
     }
@@ -190,7 +192,7 @@ impl Attachment {
         self.queued_len() > 0 || matches!(self, Self::Shared(channel) if channel.is_sending_large())
     }
 
-    /// Sends requests to the directory, and keeps those that are not accepted now.
+    /// Sends requests to the directory, and buffers the bytes that the socket does not accept now.
     pub fn send(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> io::Result<()> {
         match self {
             Self::Own(own, _) => {
@@ -219,7 +221,7 @@ impl Attachment {
         }
     }
 
-    /// Ready when all requests are accepted.
+    /// Ready when the connection has accepted all queued requests.
     pub fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Self::Own(own, _) => own.outbox.poll_flush(cx, &mut own.connection.transport),
@@ -272,7 +274,7 @@ impl Attachment {
         Poll::Ready(Ok(held.len() + received))
     }
 
-    /// Returns whether the client has only a part of the directory's last message.
+    /// Returns whether only a part of the directory's last message has been passed on to the client.
     pub fn is_mid_message(&self) -> bool {
         match self {
             Self::Own(own, _) => own.streaming > 0,
@@ -280,7 +282,7 @@ impl Attachment {
         }
     }
 
-    /// Notes that the client gets a message of which `bytes` have yet to arrive.
+    /// Notes that a message is being passed on to the client, and that `bytes` more bytes of it have yet to arrive.
     pub fn stream(&mut self, bytes: usize) {
         *self.streaming() = bytes;
     }
@@ -293,7 +295,7 @@ impl Attachment {
         taken
     }
 
-    /// Reads the rest of the message that is being passed on, and nothing behind it.
+    /// Reads the rest of the message that is being passed on, and no later message.
     pub fn poll_receive_rest(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let room = buffer.len().min(*self.streaming());
         let received = ready!(self.poll_receive(cx, &mut buffer[..room]))?;

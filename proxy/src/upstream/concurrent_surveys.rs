@@ -1,7 +1,9 @@
-//! Surveys several servers at once, so that the timeouts of silent ones do not add up.
+//! Surveys several servers at once, so that the timeouts of silent ones do not add up. A survey finds out how a
+//! directory locks accounts, and whether their state can be read.
 //!
-//! Only the logins take turns, in the order of the configuration. They share the service account's lease, so the login at
-//! a healthy server would otherwise spend its time limit waiting for one at a silent server.
+//! Only the service account's logins take turns, in the order of the configuration. They all need the same permission
+//! to try that account's password, so the login at a healthy server would otherwise spend its time limit waiting for
+//! the login at a silent server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +19,7 @@ use crate::directory_server::target::Target;
 use crate::directory_server::target::permits::Permits;
 use crate::service_account::{ReadError, ServiceAccount};
 
-/// `None` if the server was not asked.
+/// What was found out about a server's lockout policy and account state, or `None` if the server was not asked.
 pub(super) type SurveyResult = Option<Result<Arc<Directory>, InquiryError>>;
 
 /// Returns one result for each of `targets`.
@@ -65,8 +67,8 @@ async fn once(
     join_all(surveys).await
 }
 
-/// Connects to a server. If `has_rivals`, the server must also respond first, so that its login cannot delay the logins
-/// at the other servers.
+/// Connects to a server. If other servers are surveyed at the same time (`has_rivals`), this one must also respond
+/// first, so that the service account's login there cannot delay its logins at the others.
 async fn connect(
     dialer: &Dialer,
     target: &Arc<Target>,

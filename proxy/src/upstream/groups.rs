@@ -25,11 +25,12 @@ pub struct Groups {
     resources: Rc<Resources>,
     workers: usize,
     anonymous: Rc<Group>,
-    /// Indexed by the keyed hash of name and password as they were sent. The name alone is not enough. After Alice has
-    /// changed a stolen password, the attacker's session could otherwise go on using the connections that she opens
-    /// with the new one.
+    /// The groups of logged-in sessions, indexed by the keyed hash of name and password as they were sent. The name
+    /// alone is not enough. After Alice has changed a stolen password, the attacker's session could otherwise go on
+    /// using the connections that she opens with the new one.
     logged_in: RefCell<HashMap<blake3::Hash, Weak<Group>>>,
-    /// Random, and used for nothing else.
+    /// The key for hashing the names and passwords that identify groups of sessions. It is random, and used for nothing
+    /// else.
     key: Zeroizing<[u8; 32]>,
 }
 
@@ -48,7 +49,8 @@ impl Groups {
         self.resources.next_serial()
     }
 
-    /// Makes a session a member of its group, after the directory has accepted `bind` without restrictions.
+    /// Adds a session to the group of sessions with the same name and password, after the directory has accepted `bind`
+    /// without restrictions.
     pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Membership> {
         if !matches!(self.resources.limits.get().mode, SharingMode::SameCredentials | SharingMode::WhenNeeded) {
             return None;
@@ -66,7 +68,7 @@ impl Groups {
     /// Lets a session keep the login on its connection.
     ///
     /// # Errors
-    /// The connection was given back, because the next bind may need it.
+    /// An error means that the connection was returned to the pool, because another client's bind may need it.
     pub async fn keep(
         &self,
         mut own: Box<ExclusiveConnection>,
@@ -77,7 +79,8 @@ impl Groups {
         let is_one_of_many = membership.as_ref().is_some_and(Membership::is_one_of_many);
         let kind = if is_one_of_many { SlotKind::Unauthenticated } else { SlotKind::Login };
         if !pool.keep(&mut own, kind).await {
-            // A group needs no further connection for another member.
+            // A session that belongs to a group with the same identity can use the group's shared connections, so it
+            // needs no additional one.
             if let Some(member) = membership.take() {
                 own.connection.slot = member.group.make_way(member.login, own.target());
                 if own.connection.slot.is_some() {
@@ -109,8 +112,9 @@ impl Groups {
         pool_pressure::run(&self.resources).await;
     }
 
-    /// Returns whether anonymous sessions share connections only for lookups. That is the case if the servers have room
-    /// for a separate connection for each search with a large result, and the mode allows it.
+    /// Returns whether anonymous sessions share connections only for searches with small results. That is the case if
+    /// the servers have room for a separate connection for each search with a large result, and the sharing mode allows
+    /// it.
     pub fn shares_only_lookups(&self) -> bool {
         let has_room =
             || self.resources.pool.routing.targets().iter().all(|target| target.state.capacity.has_room_to_spare());

@@ -1,4 +1,5 @@
-//! Decides when the proxy is cut off from the directory, and probes the servers while they all fail.
+//! Decides when the proxy cannot reach any directory server and so closes its listening ports, and probes the servers
+//! while they all fail.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +20,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Watches the servers that `current` returns until the task is aborted. `sweep` makes the workers check their
 /// connections and their waiting clients at once.
 ///
-/// The proxy is cut off only after a probe of its own has failed. Clients can cause failures too, for example with binds
-/// that wait for a second factor, and must not be able to close the port. It also stays open while an
-/// upstream leads back to the proxy, whose checks would otherwise report a refused connection instead of the mistake.
+/// The proxy counts the directory as unreachable only after a probe of its own has failed. Clients can cause failures
+/// too, for example with binds that wait for a second factor, and must not be able to close the proxy's listening port.
+/// The port also stays open while an upstream leads back to the proxy, whose checks would otherwise report a refused
+/// connection instead of that configuration mistake.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep: impl Fn()) {
     let reachability = &dialer.reachability;
     // The probes overlap, so that a server that drops packets is noticed as soon as it is back.
@@ -45,7 +47,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
         let until_probe = last_probe.map_or(Duration::ZERO, |last| now.until(last.after(interval)));
         if (are_all_failing || is_requested) && until_probe.is_zero() {
             if !is_cut_off {
-                // An idle connection that a stopped server has closed would otherwise keep the port open.
+                // Sweep the pools first. An idle connection that a stopped server has closed would otherwise keep the
+                // proxy's listening port open.
                 sweep();
             }
             is_requested = false;

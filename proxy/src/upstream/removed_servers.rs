@@ -11,7 +11,8 @@ use super::targets::{Removal, Targets};
 use crate::directory_server::target::route::{Route, Routes, Standing};
 use crate::directory_server::target::{Target, TargetAddress, TargetState};
 
-/// Updates the standing of all routes. Called every second.
+/// Updates, for each route (the connections to one address with the same settings), whether its clients may stay or
+/// must leave. Called every second.
 pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
     routes.review(|route| {
         let standing = route.standing();
@@ -61,10 +62,11 @@ fn is_unlisted(route: &Route, targets: &Targets) -> bool {
     targets.upstreams().iter().any(|it| it.unlisted().iter().any(|target| allows(route, it, target)))
 }
 
-/// A new server counts as up until it fails. If that were enough, a change to a server that is down would disconnect the
-/// only clients that still work.
+/// Returns whether a configured server has shown that it works. A new server counts as up until it fails. If that were
+/// enough, a configuration change to a server that is down would disconnect the only clients that still work.
 fn has_proven_server(targets: &Targets, now: ProcessTick) -> bool {
-    // A copy without a `contextCSN` stays degraded, even when it is the only server and logs users in.
+    // A server without a `contextCSN` stays degraded, even when it is the only server and logs users in. So such a
+    // server counts as working once it has authenticated a user and no complete server is left.
     let has_taken_over = |state: &TargetState| {
         state.may_be_complete() && state.probation.has_authenticated() && targets.complete_addresses(now).is_empty()
     };
@@ -76,7 +78,8 @@ fn allows(route: &Route, upstream: &Endpoints, target: &Arc<Target>) -> bool {
     Arc::ptr_eq(&route.target, target) || (leads_to(route, target) && is_secure_enough(route, upstream, target))
 }
 
-/// Compares locations and not names, so that renaming an upstream disconnects no client.
+/// Compares where the servers are and not what the upstreams are called, so that renaming an upstream disconnects no
+/// client.
 fn leads_to(route: &Route, target: &Target) -> bool {
     let Some(socket) = route.address.socket else { return route.target.endpoint == target.endpoint };
     let is_named = match &target.endpoint {

@@ -7,19 +7,20 @@ use bindproxy_status::Safety;
 use super::targets::Targets;
 use crate::directory_server::target::Target;
 
-/// What the assessment needs to know besides the servers.
+/// The inputs, besides the servers, for assessing whether an old password can lock an account.
 #[derive(Clone, Copy, Debug)]
 pub struct Circumstances {
     /// True if a connected cluster member shares no hashing key with this one.
     pub has_different_key: bool,
-    /// The safety verdict of the least safe other member, if that member is not safe.
+    /// The assessment of the other cluster member at which an old password is most likely to lock an account. `None` if
+    /// all other members are safe.
     pub weakest_member: Option<Safety>,
     pub is_bypassed: bool,
     pub now: ProcessTick,
 }
 
 impl Circumstances {
-    /// Returns the circumstances of a proxy that has no cluster and no bypass.
+    /// Returns the circumstances of a proxy that is not in a cluster and on which `bindproxy bypass` is not active.
     pub fn alone(now: ProcessTick) -> Self {
         Self { has_different_key: false, weakest_member: None, is_bypassed: false, now }
     }

@@ -5,7 +5,7 @@ use rand::{Rng, RngExt};
 use crate::config::Strategy;
 use crate::directory_server::affinity::{NameHash, UpstreamHash};
 
-/// The facts about one upstream that decide its place in the order.
+/// The values that decide one upstream's place in the order in which upstreams are tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
     /// Lower values are tried first.
@@ -39,7 +39,8 @@ pub fn order(
                     let number = name.map_or_else(|| random(rng), |name| name.number_for(candidate.hash));
                     (u64::from(candidate.priority), weighted_lot(number, candidate.weight))
                 }
-                // The rotation below picks the first; the others keep their order.
+                // Keep the order of the configuration. The round-robin rotation below picks the first server, and the
+                // others stay in this order.
                 Strategy::RoundRobin => (0, index as u64),
                 Strategy::LeastConnections => (
                     // Scaled, so that 3 connections of weight 2 beat 2 of weight 1.
@@ -76,8 +77,8 @@ fn random(rng: &mut impl Rng) -> f64 {
     rng.random_range(f64::MIN_POSITIVE..1.0)
 }
 
-/// Turns a uniform number between 0 and 1 into a lot. Each candidate gets the smallest lot with a probability
-/// proportional to its weight (Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006).
+/// Turns a uniform number between 0 and 1 into a sort key (a lot). Each candidate draws the smallest lot with a
+/// probability proportional to its weight (Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006).
 fn weighted_lot(uniform: f64, weight: u32) -> u64 {
     // -ln(u)/w is exponentially distributed with rate w, and the smallest of several such numbers belongs to each
     // candidate with a probability proportional to its rate. At most 745/1, so the scaling cannot overflow.
@@ -155,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_distributed_by_weight_within_a_priority() {
+    fn affinity_distributes_bind_names_by_weight_within_a_priority() {
         let orders = affinity(&servers(&[(0, 3), (0, 1), (1, 100), (0, 0)]));
         let first = orders.iter().filter(|order| order[0] == 0).count();
         assert!((1_440..=1_560).contains(&first), "{first} of 2,000 for weight 3 of 4");
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn when_a_server_goes_down_only_its_names_move() {
+    fn when_a_server_goes_down_only_the_bind_names_assigned_to_it_move() {
         let mut servers = servers(&[(0, 1), (0, 2), (0, 3), (1, 1), (0, 0)]);
         let before = affinity(&servers);
         for down in 0..servers.len() {
@@ -177,12 +178,12 @@ mod tests {
     }
 
     #[test]
-    fn raising_a_weight_moves_names_only_to_that_server() {
+    fn raising_a_servers_weight_moves_bind_names_only_to_that_server() {
         let (before, after) =
             (affinity(&servers(&[(0, 1), (0, 1), (0, 1)])), affinity(&servers(&[(0, 1), (0, 1), (0, 2)])));
         let moved = before.iter().zip(&after).filter(|(before, after)| before[0] != after[0]);
         assert!(moved.clone().all(|(_, after)| after[0] == 2));
-        // From a third to a half of all names.
+        // The server's share grows from a third to a half, so about a sixth of all names move.
         assert!((270..400).contains(&moved.count()));
     }
 }

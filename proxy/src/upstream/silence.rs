@@ -1,7 +1,8 @@
 //! Distinguishes a directory server that hangs from one that is busy with a slow search, for the help desk's searches.
 //!
-//! The health checks need longer, and an answer takes several searches in a row, each of which would wait for its own
-//! time limit. So a slow search starts a probe at every server. A server is silent while its probe is overdue.
+//! The health checks take too long to notice a hang, and one help desk request runs several searches in a row, each of
+//! which would wait for its own time limit. So a slow search starts a probe at every server. A server counts as
+//! *silent* while the answer to its probe is overdue.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -38,7 +39,7 @@ impl Probes {
         matches!(self.0.lock().get(server), Some(Probe::Sent(at)) if now.since(*at) >= SILENT_AFTER)
     }
 
-    /// Completes as soon as `server` is silent, which may be never.
+    /// Completes as soon as `server` is late in answering a probe, which may never happen.
     pub async fn until_silent(self: &Arc<Self>, server: &str, dialer: &Arc<Dialer>, targets: &Targets) {
         let began = dialer.clock.now();
         while !self.is_silent(server, dialer.clock.now()) {

@@ -44,7 +44,7 @@ pub async fn adopt_returned(previous: &Targets, next: &Targets, dialer: &Dialer)
     }
 }
 
-/// Returns the routes to removed servers that still have clients.
+/// Returns the routes (addresses with their connection settings) of removed servers that still have clients.
 fn orphans(previous: &Targets, dialer: &Dialer) -> Vec<Arc<Route>> {
     let mut orphans = dialer.routes.open();
     orphans.retain(|route| !matches!(route.standing(), Standing::Current | Standing::Unlisted { .. }));
@@ -61,7 +61,7 @@ fn adopt(orphans: &[Arc<Route>], added: &[&Arc<Target>]) {
 async fn resolve_added<'a>(previous: &Targets, next: &'a Targets, dialer: &Dialer) -> Vec<&'a Arc<Target>> {
     let added: Vec<_> = next.with_unlisted().filter(|new| previous.has_removed(new)).collect();
     let limit = next.policy.connect_timeout_seconds.duration();
-    // The health check reports a name that does not resolve.
+    // Ignore lookup errors here, because the health check reports a name that does not resolve.
     join_all(added.iter().map(|new| dialer.addresses(new, limit))).await;
     added
 }

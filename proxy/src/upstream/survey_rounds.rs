@@ -1,4 +1,5 @@
-//! Surveys the directory servers regularly, and keeps the log and the lockout gauges current.
+//! Surveys the directory servers regularly, and keeps the log and the lockout gauges current. A survey finds out how a
+//! directory locks accounts, and whether their state can be read.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,24 +20,27 @@ use crate::directory_server::target::Target;
 use crate::metrics::Metrics;
 use crate::service_account::{ReadError, own_expiry};
 
-/// The interval of the surveys while the service account is rejected, so that the end of its lockout is noticed soon.
+/// The interval at which the servers' lockout policy is read again while the service account is rejected, so that the
+/// end of that account's lockout is noticed soon.
 const INTERVAL_WHILE_REFUSED: Duration = Duration::from_secs(15);
-/// How often observations, reloads, and requests for a survey are looked at. Clients cause such requests, so without a
-/// pause they could keep the directory busy with surveys.
+/// How often this task looks for new observations, reloads, and requests to read a directory's lockout policy again (a
+/// survey). Clients cause such requests, so without a pause they could keep the directory busy with surveys.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 struct Surveyed<'a> {
     target: &'a Arc<Target>,
-    /// `None` if the proxy reads no accounts, or the server is stalled.
+    /// What was found out about the server's lockout policy and account state. `None` if the proxy reads no accounts,
+    /// or the server is stalled.
     result: Option<Result<Arc<Directory>, InquiryError>>,
     is_down: bool,
 }
 
-/// What was last logged: the access to accounts, the effect of an old password, and further warnings.
+/// What was last logged about a server: whether account state can be read, whether an old password can lock an account,
+/// and further warnings.
 type Logged = (Access, Safety, Vec<String>);
 
-/// Surveys the directories that `current` returns until the task is aborted, and reports what changes.
-/// `tell` receives the lockout policy that holds for all of them, if it is known.
+/// Until the task is aborted, regularly finds out how the directories that `current` returns lock accounts, and reports
+/// what changes. `tell` receives the lockout policy that holds for all of them, if it is known.
 pub async fn run(
     current: impl Fn() -> Arc<Targets>,
     circumstances: impl Fn() -> Circumstances,
@@ -75,7 +79,8 @@ pub async fn run(
 
 async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'a>> {
     let limit = targets.policy.request_timeout_seconds.duration();
-    // The login would hold the service account's lease until its timeout, and delay the reads at the other servers.
+    // Skip a stalled server. The service account's login there would keep the permission to try that account's password
+    // until it timed out, and delay the account reads at the other servers.
     let is_stalled = |target: &Target| target.state.is_stalled() && targets.has_healthy_server();
     let servers = targets.representatives().into_iter();
     let mut round: Vec<_> =

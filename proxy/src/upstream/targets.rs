@@ -24,7 +24,7 @@ use crate::directory_server::target::{Target, TargetState};
 use crate::metrics::Metrics;
 use crate::service_account::ServiceAccount;
 
-/// The order in which servers are tried.
+/// Ranks a server by its health. Servers are tried in the order of these variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
     Healthy,
@@ -34,7 +34,8 @@ pub enum Tier {
     Down,
     /// The server answers, but logins may fail there. That is worse for a client than waiting.
     Degraded,
-    /// The server rejects correct passwords with result 49. Even no answer from a stalled server is better.
+    /// The server lacks the users' entries, so it rejects correct passwords with result 49. Even no answer from a
+    /// stalled server is better than that.
     Empty,
 }
 
@@ -53,11 +54,11 @@ impl Tier {
 /// When clients must leave a server that a reload has removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// When another server works, and their requests have finished.
+    /// Clients leave once another server works and their requests have finished.
     WhenReplaced,
-    /// When their requests have finished (SIGHUP).
+    /// Clients leave once their requests have finished. Used for a reload by SIGHUP.
     WhenFinished,
-    /// `bindproxy reload --force`.
+    /// Clients leave at once. Used for `bindproxy reload --force`.
     AtOnce,
 }
 
@@ -69,7 +70,7 @@ pub struct Targets {
     list: Vec<Arc<Target>>,
     pub policy: UpstreamPolicy,
     pub request_password_policy: RequestPasswordPolicy,
-    /// Marks the health checks of this process.
+    /// Identifies the health checks of this process, so that it notices if one comes back to its own listener.
     pub check_mark: CheckMark,
     /// Reads the state of accounts, if `directory` is configured.
     pub service_account: Option<Arc<ServiceAccount>>,
@@ -79,7 +80,7 @@ pub struct Targets {
     pub in_shadow: bool,
     /// How long failures are cached.
     pub ttls: TtlRange,
-    /// What the responses to binds mean.
+    /// The rules that say which bind responses the negative cache stores.
     pub rules: VerdictRules,
     pub removal: Removal,
 }
@@ -123,7 +124,7 @@ impl Targets {
         Ok(targets.with_servers())
     }
 
-    /// Lists the servers of all upstreams, and tells the reader which one comes first.
+    /// Lists the servers of all upstreams, and tells the service account which server is preferred.
     fn with_servers(mut self) -> Arc<Self> {
         self.list = self.upstreams.iter().flat_map(|upstream| upstream.iter()).cloned().collect();
         if let Some(service_account) = &self.service_account {
@@ -136,7 +137,8 @@ impl Targets {
         Self { service_account, removal, ..self.clone() }.with_servers()
     }
 
-    /// Returns the preferred server, at which the service account's password gets a separate attempt.
+    /// Returns the server with the best priority. The service account may try its password there even if another server
+    /// has rejected it.
     pub fn preferred(&self) -> Option<&Arc<Target>> {
         let rank = |upstream: &&Arc<Endpoints>| (upstream.configured.weight == 0, upstream.configured.priority);
         self.upstreams.iter().min_by_key(rank)?.iter().next()
@@ -144,7 +146,7 @@ impl Targets {
 
     /// Returns these upstreams with `after` in the place of `before`, or `None` if `before` is not among them.
     pub fn replacing(&self, before: &Arc<Endpoints>, after: Arc<Endpoints>) -> Option<Arc<Self>> {
-        // A server that DNS drops later was not removed by force.
+        // Reset the removal mode: even after a forced reload, a server that DNS drops later was not removed by force.
         let mut next = Self { removal: Removal::WhenReplaced, ..self.clone() };
         *next.upstreams.iter_mut().find(|upstream| Arc::ptr_eq(upstream, before))? = after;
         Some(next.with_servers())
@@ -191,9 +193,9 @@ impl Targets {
         if order.len() == self.list.len() {
             return order;
         }
-        // All others follow, whatever their state is by now. If we listed only those that are down or degraded, a
-        // server that comes up between the two passes would be in neither list, and a client would fail if it were the
-        // only one.
+        // Append all servers that are not listed yet, whatever their health is by now. If we listed only those that are
+        // down or degraded, a server that comes up between the pass over the healthy servers and this pass would be in
+        // neither list, and a client would fail if it were the only one.
         for target in self.order(name, counter, |_| true) {
             if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
                 order.push((target.clone(), Tier::of_unhealthy(&target.state, now)));
@@ -241,7 +243,8 @@ impl Targets {
         (self.policy.strategy == Strategy::Affinity && !name.is_empty()).then(|| NameHash::of(name))
     }
 
-    /// Returns true if there are several servers, of a kind that [pins accounts](Kind::pins_accounts).
+    /// Returns true if there are several servers, of a kind of directory that [pins accounts](Kind::pins_accounts): the
+    /// binds of one account must go to the same server.
     pub fn pins_accounts(&self) -> bool {
         let kind = |target: &Arc<Target>| Some(self.service_account.as_ref()?.directory(&target.name)?.kind);
         self.list.len() > 1 && self.list.iter().any(|target| kind(target).is_some_and(Kind::pins_accounts))
@@ -291,7 +294,7 @@ impl Targets {
         self.list.iter().any(|current| Arc::ptr_eq(&current.state, &target.state))
     }
 
-    /// Returns whether the server of `target` is gone, and not merely unlisted.
+    /// Returns whether the server of `target` was removed, and not merely omitted from recent DNS answers.
     pub fn has_removed(&self, target: &Target) -> bool {
         !self.with_unlisted().any(|known| Arc::ptr_eq(&known.state, &target.state))
     }
@@ -348,7 +351,8 @@ impl Targets {
         self.list.len() > 1 && !self.takes_new_clients(target) && self.list.iter().any(is_better)
     }
 
-    /// Returns the best server that has a better priority than `standby`, and is skipped only because it looks empty.
+    /// Returns the best server that has a better priority than `standby`, and is skipped only because it appears to
+    /// have no entries.
     pub fn empty_looking_server_before(&self, standby: &Target) -> Option<&Arc<Target>> {
         let priority = |target: &Target| {
             let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
@@ -359,13 +363,14 @@ impl Targets {
         suspects.filter(|target| priority(target) < priority(standby)).min_by_key(|target| priority(target))
     }
 
-    /// Returns the addresses that get binds in preference to an empty server.
+    /// Returns the server addresses that are not known to lack entries. They get binds in preference to an empty
+    /// server.
     pub fn complete_addresses(&self, now: ProcessTick) -> Vec<Arc<Address>> {
         self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
     }
 
-    /// Returns a server that lacks only its `contextCSN`, if all complete servers have lost their database, and a
-    /// client has noticed.
+    /// Returns a server that counts as incomplete only because it has no `contextCSN`, so that anonymous searches can
+    /// test it. That is done only if the database of every complete server has failed, and a client has noticed.
     pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
         let can_be_tested = |it: &Arc<Address>| it.health().can_be_tested_by_search();
         let standbys = self.iter().filter(|target| {
@@ -383,8 +388,8 @@ impl Targets {
         address.lacks_entries() && !self.complete_addresses(now()).is_empty()
     }
 
-    /// Tells the servers at which a suffix fails that a client binds with this name. Usually there is none, and then
-    /// `now` is not called.
+    /// Reports the name of a client's bind to the servers at which reading one of the suffixes fails, so that they
+    /// learn whether clients use that suffix. Usually there is no such server, and then `now` is not called.
     #[inline]
     pub fn note_bind(&self, name: &[u8], now: impl Fn() -> ProcessTick) {
         for target in self.list.iter().filter(|target| target.state.watches_suffixes()) {
@@ -394,7 +399,7 @@ impl Targets {
         }
     }
 
-    /// Returns what a session should do about its connection on `route`.
+    /// Returns whether a session should keep or leave its connection on `route`.
     pub fn advice(&self, route: &Route, opened: ProcessTick, now: ProcessTick) -> Advice {
         let address = &route.address;
         match route.standing() {
@@ -408,7 +413,8 @@ impl Targets {
             return Advice::Stay;
         }
         let last_heard = address.last_heard();
-        // New clients now go to a server that seems to lack entries, although it may only hide them.
+        // Check whether this server is lost. If no complete server is left, new clients go to a server that seems to
+        // lack entries, although it may only hide them.
         let is_lost = {
             let health = address.health();
             health.is_long_silent(last_heard, now) || health.has_lost_database(now)
@@ -423,8 +429,8 @@ impl Targets {
 
     /// Returns whether a session should test its idle connection to `address`, see `AddressHealth::begin_test`.
     pub fn begin_test(&self, target: &Target, address: &Address, now: ProcessTick) -> bool {
-        // A test that times out costs its client the connection. Unless another server works, the client would stay
-        // anyway, so in a pause of the only server the test could only do harm.
+        // A test that times out costs its client the connection. Unless another server works, the client would stay on
+        // its connection anyway. So while the only server pauses, the test could only do harm.
         let may_be_at_limit = address.needs_sign_of_life(now) && address.health().rejects_connections();
         address.health().has_recent_failure()
             && (self.has_serving_server() || may_be_at_limit)
@@ -449,7 +455,7 @@ impl Targets {
         working.any(|target| target.state.addresses.listed().iter().any(|address| !address.has_recent_failure()))
     }
 
-    /// Returns whether a session may have a connection that it should leave.
+    /// Returns whether any session may have a connection to a server that it should leave.
     pub fn has_connections_to_move(&self) -> bool {
         let has_some = |target: &Arc<Target>| {
             let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
@@ -523,8 +529,9 @@ impl Targets {
         }
     }
 
-    /// Returns whether a client's search is a health check that came back. A check of another proxy counts only while
-    /// all upstreams lead back, because then the two proxies lead only to each other.
+    /// Returns whether a client's search is really a health check that an upstream has led back to this proxy. A health
+    /// check of another proxy counts only while all upstreams lead back, because then the two proxies lead only to each
+    /// other.
     pub fn is_check_that_came_back(&self, search: &[u8], peek: &Peek) -> bool {
         match self.check_mark.origin_of(search, peek) {
             None => false,

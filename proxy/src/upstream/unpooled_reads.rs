@@ -1,4 +1,5 @@
-//! Reads accounts on connections of its own: for the metrics and the log, for `check --connect` and for `explain`.
+//! Reads accounts on new connections outside the pool: for the metrics and the log, for `check --connect` and for
+//! `explain`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,8 @@ pub enum InquiryError {
 }
 
 impl InquiryError {
-    /// Returns true if the survey of `target` has failed because no client could log in there either.
+    /// Returns true if reading the lockout policy of `target` has failed because the server is out of service, so that
+    /// no client could log in there either.
     pub(super) fn is_outage(&self, target: &Target) -> bool {
         match self {
             Self::Connect(_) | Self::Read(ReadError::TakesNoBinds(_)) => true,

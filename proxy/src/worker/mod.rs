@@ -1,7 +1,7 @@
 //! One event loop with its sessions, its idle upstream connections and its buffers.
 //!
-//! On the path of a bind, workers share only the failed-bind store, the metrics and the permits. A session never leaves
-//! its worker, so nothing here needs a lock.
+//! On the path of a bind, workers share only the negative cache, the metrics and the permits that limit upstream
+//! connections. A session never leaves its worker, so nothing here needs a lock.
 
 pub mod applications;
 pub(crate) mod request_budget;
@@ -71,7 +71,8 @@ pub struct Shared {
     pub(crate) access_log: Arc<Queues>,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
     pub(crate) unauthenticated_requests: Arc<RequestBudget>,
-    /// Listeners that may still have clients in their queue, which no worker counts as sessions.
+    /// The number of listeners that are still open. Clients may wait in their accept queues, and no worker counts those
+    /// as sessions yet.
     pub(crate) open_listeners: AtomicU32,
     /// Set once, when all workers have been created.
     pub workers: OnceLock<Vec<WorkerHandle>>,
@@ -213,7 +214,8 @@ pub struct Worker {
     pub stop_accepting: Notify,
 }
 
-/// Buffers for one pass. All sessions of a worker share them, so an idle session owns none.
+/// Buffers for one round of reading and forwarding a session's data. All sessions of a worker share them, so an idle
+/// session owns no buffer.
 pub struct Scratch {
     pub read: Box<[u8]>,
     pub to_client: Vec<u8>,

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// A request is in memory up to three times while it is passed on.
+/// The memory budget for the large requests of logged-in clients. Each request is in memory up to three times while it
+/// is passed on.
 pub const LOGGED_IN_BYTES: u32 = 32 << 20;
 /// Clients that are not logged in have a budget of their own, so that they cannot keep the logged-in ones waiting.
 pub const UNAUTHENTICATED_BYTES: u32 = 4 << 20;

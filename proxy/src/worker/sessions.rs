@@ -73,7 +73,8 @@ pub enum Phase {
     /// No request is outstanding, and the session holds an upstream connection that it can do without: it is
     /// anonymous, or can share one.
     IdleAttached,
-    /// An anonymous session whose next request may need the connection of the last, as the next page of a search does.
+    /// An anonymous session whose next request may need the same connection as its last request, as the next page of a
+    /// search does.
     Continuing,
     /// Waits for the client's next step in a SASL exchange.
     Exchanging,
@@ -88,7 +89,7 @@ pub enum Phase {
     Relaying,
 }
 
-/// The part of a session that the table can reach.
+/// The part of a session that the worker's table of sessions can reach, to apply time limits and leave commands.
 #[derive(Debug)]
 pub struct SessionHandle {
     opened: ProcessTick,
@@ -97,7 +98,8 @@ pub struct SessionHandle {
     idle_limit: Cell<Option<Duration>>,
     phase: Cell<Phase>,
     has_own_connection: Cell<bool>,
-    /// Set while the session waits for a moment to leave a standby that has refused its write.
+    /// Set while the session waits for a chance to move from a standby server that has rejected its write back to the
+    /// primary.
     failing_back_since: Cell<Option<ProcessTick>>,
     is_due_to_follow_server: Cell<bool>,
     oldest_extended: Cell<Option<ProcessTick>>,

@@ -24,8 +24,9 @@ use crate::upstream::targets::Targets;
 /// The largest expected difference between the clocks of two members. Generous for the network of one site.
 pub const CLOCKS_APART: Duration = Duration::from_millis(10);
 
-/// Waits until a purge no longer invalidates new failures. In a cluster, the purge's timestamp is [`CLOCKS_APART`] in
-/// the future, so an incorrect password that is sent right after a flush or a password change would not be cached.
+/// Waits until the clearing of cached failures (a purge) no longer invalidates new failures. In a cluster, the purge's
+/// timestamp is [`CLOCKS_APART`] in the future, so an incorrect password that is sent right after a flush or a password
+/// change would not be cached.
 pub async fn await_purge() {
     tokio::time::sleep(CLOCKS_APART + Duration::from_millis(1)).await;
 }
@@ -37,7 +38,7 @@ pub struct Settings {
     pub hash: String,
     /// The certificate and settings of LDAPS and StartTLS listeners.
     pub server_tls: Option<ServerConfigs>,
-    /// The DNS names and IP addresses in that certificate.
+    /// The DNS names and IP addresses in the certificate of the LDAPS and StartTLS listeners.
     pub server_names: Vec<String>,
     /// TLS to the syslog server of `audit`.
     pub syslog_tls: Option<Arc<ClientConfig>>,
@@ -115,7 +116,7 @@ impl Settings {
         self.config.audit.as_ref().map_or(&[], |audit| &audit.operations)
     }
 
-    /// `clients` is the number of those that are connected to the process.
+    /// Returns the time limits for sessions. `clients` is the number of clients that are connected to the process.
     pub fn time_limits(&self, clients: u32, draining: bool) -> TimeLimits {
         let limits = &self.config.limits;
         TimeLimits {
@@ -143,7 +144,7 @@ fn max_clients(config: &Config, targets: &Targets) -> u32 {
     })
 }
 
-/// Returns the rules of the failed-bind cache. `random` is the key if the configuration has no `keyFile`.
+/// Returns the rules of the negative cache. `random` is the key if the configuration has no `keyFile`.
 pub fn policy(loaded: &Loaded, random: &HashKey) -> StorePolicy {
     let cache = &loaded.config.cache;
     let key = |octets: &config::HashKey| HashKey::from_bytes(*octets.expose());

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The placeholder for the name of the service account in messages that can be read without a token.
 pub const READER: &str = "READER";
 
-/// The access to the state of accounts at one upstream.
+/// Whether the proxy can read the state of accounts at one upstream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Access {

@@ -73,10 +73,11 @@ pub struct UpstreamHealth {
     pub reason: UpstreamReason,
     /// The last error as text. `null` while all sessions use the server.
     pub message: Option<String>,
-    /// The access to the state of accounts. Absent without `directory`, and until the server was asked.
+    /// Whether the proxy can read the state of accounts at this server. Absent without `directory`, and until the
+    /// server was asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accounts: Option<Access>,
-    /// The effect of an old password on the user's account.
+    /// Whether an old password can lock the user's account at this server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<Safety>,
     /// The servers that `discover` has found. The upstream is up while one of them is.

@@ -57,7 +57,8 @@ impl Safety {
     /// count as neither at risk nor safe.
     pub fn is_at_risk(self) -> bool {
         match self {
-            // An old password of a trusted domain is remembered like any other. Only that domain's policy is unknown.
+            // An old password of an account in a trusted domain is cached like any other. Only that domain's lockout
+            // policy is unknown.
             Self::Unprotected { gap: UnprotectedReason::OtherDomains } => false,
             Self::ThresholdTooLow { .. } | Self::Unprotected { .. } => true,
             Self::NoLockout
@@ -71,7 +72,8 @@ impl Safety {
         }
     }
 
-    /// Returns a key that is greater for a worse verdict. The fewer old passwords an account tolerates, the worse.
+    /// Returns a sort key that is greater for a worse assessment. The fewer old passwords an account tolerates, the
+    /// worse the assessment.
     pub fn severity(self) -> (u8, Reverse<u32>) {
         match self {
             Self::NoLockout => (0, Reverse(0)),
@@ -86,12 +88,13 @@ impl Safety {
         }
     }
 
-    /// Returns the worst verdict, or the first of several equally bad ones.
+    /// Returns the worst of these assessments, or the first of several equally bad ones.
     pub fn worst(all: impl Iterator<Item = Self>) -> Option<Self> {
         all.min_by_key(|safety| Reverse(safety.severity()))
     }
 
-    /// Returns the text for `check --connect`, which prints the remedy for a gap itself.
+    /// Returns the text for `check --connect`. It omits the fix for a gap in the protection, because that command
+    /// prints the fix itself.
     pub fn in_check(self) -> String {
         match self {
             Self::Unprotected { gap } if gap.fix_if_observed().is_none() => format!("{UNPROTECTED}: {gap}"),
@@ -179,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_worst_verdict_does_not_depend_on_the_order_of_the_servers() {
+    fn the_worst_lockout_safety_assessment_does_not_depend_on_the_order_of_the_servers() {
         let safe = |old_passwords| Safety::Safe { failures: 1, max_failures: old_passwords + 1, old_passwords };
         let hidden = Safety::Unprotected { gap: UnprotectedReason::HiddenCounter };
         for pair in [Safety::NoLockout, safe(9), safe(2), Safety::Pending, Safety::Down, hidden].windows(2) {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct StateFileReport {
     pub path: String,
-    /// The files that were set aside, and could not be read at the start.
+    /// The state files that could not be read at the start, and were therefore kept under another name.
     pub unread: Vec<UnreadFile>,
     /// The reason why the last write failed, if it did. The file then lacks the latest changes.
     pub write_error: Option<String>,

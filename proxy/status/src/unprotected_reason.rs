@@ -42,7 +42,8 @@ pub enum UnprotectedReason {
 }
 
 impl UnprotectedReason {
-    /// Returns the fix for a gap that only a running proxy observes. `check --connect` prints the fix for the others.
+    /// Returns the fix for a gap in the protection that only a running proxy observes. `check --connect` prints the fix
+    /// for the other gaps.
     pub(crate) fn fix_if_observed(self) -> Option<&'static str> {
         match self {
             Self::TooManyLogins => Some("find the account in the log and exempt it from the lockout policy"),

@@ -111,7 +111,7 @@ mod tests {
         assert_eq!(json(HOSTILE), "a\\u202eb\\u2028\\u001b[2J\\u009b\nc");
     }
 
-    /// The proxy escapes its answers, and the command that prints them does so again.
+    /// The proxy escapes the text in its admin API answers, and the command that prints them escapes it again.
     #[test]
     fn escaping_twice_changes_nothing() {
         let once = whole(HOSTILE) + "CORP\\Zoë";
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_name_or_an_explanation_is_truncated() {
+    fn names_and_explanations_are_truncated_but_a_text_escaped_whole_is_not() {
         let lengths = [safe, explanation, whole].map(|escape| escape(&"a".repeat(5_000)).chars().count());
         assert_eq!(lengths, [257, 1_025, 5_000]);
     }

@@ -102,13 +102,13 @@ enum Manner {
     Same,
     /// Answers with fields that this version does not know, wherever there can be any.
     Later,
-    /// Is of a version that knows no kind of query yet.
+    /// The member runs an earlier version that does not understand any query.
     Earlier,
     /// Does not answer.
     Gone,
 }
 
-/// The other members. Keeps every frame.
+/// The simulated other members. Records every frame that is exchanged with them.
 struct Others {
     members: Vec<(&'static str, Manner, Member)>,
     frames: Mutex<Vec<Vec<u8>>>,
@@ -246,7 +246,7 @@ fn a_flush_names_the_members_that_acknowledged_it_and_the_unreachable_ones() {
 }
 
 #[test]
-fn a_flush_by_short_hash_clears_the_name_on_every_member_that_knows_it() {
+fn a_flush_by_the_short_hash_of_a_name_clears_its_failures_on_every_member_that_knows_it() {
     let cluster = Cluster::usual();
     let short = cluster.own.short(ALICE);
     cluster.own.refused(ALICE, "one", 1);
@@ -303,7 +303,7 @@ fn explain_merges_the_members_answers_and_shows_where_they_differ() {
 }
 
 #[test]
-fn explain_claims_that_no_failure_passed_only_if_every_member_sent_its_record() {
+fn explain_says_that_no_failed_login_came_through_the_proxy_only_if_every_member_answered() {
     let path = format!("/api/v1/explain?name={ENCODED_ALICE}");
     for (manner, step) in [
         (Manner::Same, "no failed login for this name came through bindproxy in the last"),
@@ -332,7 +332,7 @@ fn explain_finds_a_device_on_a_member_that_has_a_thousand_busier_ones() {
 }
 
 #[test]
-fn a_short_hash_is_explained_by_any_member_that_knows_it() {
+fn explain_accepts_the_short_hash_of_a_name_if_any_member_knows_it() {
     let cluster = Cluster::usual();
     let short = cluster.own.short(ALICE);
     let path = format!("/api/v1/explain?name={short}");
@@ -478,7 +478,8 @@ fn statusz_shows_the_members_but_none_of_their_cached_data() {
     }
 }
 
-/// Members see each other's offenders by name. Everything else that they say on behalf of the API has only hashes.
+/// Members send each other the names of offenders (accounts that keep getting incorrect passwords). All other messages
+/// that they exchange for the admin API contain only hashes.
 #[test]
 fn no_frame_between_members_holds_a_password_and_only_offenders_have_names() {
     let cluster = Cluster::new(&[("corp-1", Manner::Same), ("corp-2", Manner::Same)]);

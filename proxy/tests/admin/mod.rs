@@ -232,7 +232,8 @@ struct Server {
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
     runtime: Handle,
-    /// While it exists, the server's timers run only by [`Server::advance`].
+    /// While this sender exists, the server's clock stands still, and its timers advance only through
+    /// [`Server::advance`].
     standstill: Option<mpsc::Sender<()>>,
 }
 
@@ -492,7 +493,7 @@ fn statusz_has_the_field_names_that_the_operator_reads() {
 }
 
 #[test]
-fn the_api_answers_in_camel_case() {
+fn the_api_uses_camel_case_field_names() {
     let server = Server::start();
     let status = server.get("/api/v1/status").json();
     assert_eq!(status["configHash"], "abc123");
@@ -778,7 +779,7 @@ fn the_commands_print_the_data_that_the_api_returns() {
 }
 
 #[test]
-fn a_failing_check_reports_the_problem_and_exits_with_an_error() {
+fn the_check_command_reports_an_unreachable_server_and_exits_with_an_error() {
     let server = Server::start();
     let check = || run(Verb::Check, &server.options()).expect("answered");
     assert_eq!(check(), (Outcome::Done, "ok    dc1 (dc1:636)\n".to_owned()));

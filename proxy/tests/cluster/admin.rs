@@ -65,8 +65,8 @@ async fn the_admin_api_of_any_member_answers_for_the_whole_cluster() {
     // A member that has acknowledged the flush has applied it, so the test does not wait.
     assert_eq!(members.iter().map(Member::entries).collect::<Vec<_>>(), [0, 0, 0]);
 
-    // Wait longer than the members' clocks can differ. An attempt that seems to have begun before the flush would prove
-    // nothing.
+    // Wait longer than the members' clocks can differ. A failed bind that seems to have begun before the flush would
+    // not be cached.
     tokio::time::sleep(Duration::from_millis(100)).await;
     assert_eq!(members[1].bind(ALICE, "stale").await, 49);
     eventually("the entry is everywhere", || members.iter().all(|member| member.entries() == 1)).await;

@@ -29,7 +29,7 @@ async fn a_bind_that_failed_at_one_member_is_answered_from_the_cache_by_all() {
 }
 
 #[tokio::test]
-async fn a_failure_is_gossiped_without_waiting_for_anti_entropy() {
+async fn a_failure_is_gossiped_without_waiting_for_the_periodic_cache_comparison() {
     const FAILURES: usize = 20;
     let directory = directory().await;
     let members = cluster(2, "Local", &directory).await;
@@ -62,7 +62,7 @@ async fn identical_binds_with_the_right_password_all_succeed() {
 }
 
 #[tokio::test]
-async fn members_with_local_coordination_share_failures_without_leases() {
+async fn members_with_local_coordination_share_failures_without_asking_a_coordinating_member() {
     let directory = directory().await;
     let members = cluster(2, "Local", &directory).await;
     assert_eq!(members[0].bind(ALICE, "stale").await, 49);

@@ -1,4 +1,5 @@
-//! A member that stops reading for a while delays no client, and anti-entropy repairs what it has missed.
+//! A member that stops reading for a while delays no client, and the periodic comparison of the members' caches
+//! (anti-entropy) repairs what it has missed.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,10 +27,11 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::world::{ALICE, CLUSTER, directory, start, write};
 
-/// Together with their long answers, this many facts overflow the connection's queue and the kernel's buffers.
+/// Together with their long bind responses, this many gossiped failures overflow the connection's queue and the
+/// kernel's buffers.
 const FACTS: usize = 4_000;
-/// A message carries identical answers only once. With this many different answers, no two facts in a message share
-/// one.
+/// A cluster message carries identical bind responses only once. With this many different responses, no two failures in
+/// a message share one.
 const ANSWERS: usize = 200;
 
 #[tokio::test]
@@ -74,7 +76,7 @@ fn hello(shared: &Shared) -> Hello {
         now: Tick(1),
         phase: MemberPhase::Joining,
         entries: 0,
-        // Nothing listens on this port, so the honest member cannot connect back.
+        // Nothing listens on this port, so the real member under test cannot connect back.
         port: 9,
     }
 }
@@ -124,7 +126,7 @@ mod slow {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     #[ignore = "make test-slow"]
-    async fn a_member_that_does_not_read_delays_no_client_and_gets_anti_entropy_later() {
+    async fn a_member_that_does_not_read_delays_no_client_and_is_later_asked_to_compare_caches() {
         let directory = directory().await;
         let files = Arc::new(Scratch::new("members"));
         let socket = listener();
@@ -141,7 +143,7 @@ mod slow {
         send(&mut writing, &Message::Hello(hello(&shared))).await;
         eventually("the honest one serves", || honest.is_open()).await;
         let (answers, mut answered) = mpsc::unbounded_channel();
-        // Keep sending pings. Otherwise the honest member would close the connection for being silent.
+        // Keep sending pings. Otherwise the real member under test would close the connection for being silent.
         let pinging = tokio::spawn(async move {
             for number in 0.. {
                 send(&mut writing, &Message::Ping { now: Tick(1), number }).await;
@@ -154,7 +156,8 @@ mod slow {
         eventually("the queue overflows", || honest.metric("bindproxy_cluster_dropped_total") > 0.0).await;
         assert_eq!(honest.bind(ALICE, "stale").await, 49, "clients notice nothing");
         assert_eq!(honest.metric("bindproxy_cluster_links{direction=\"out\"}"), 1.0, "it is still a member");
-        // The mute member reads again. It gets the facts that fitted into the queue, and then a request to compare.
+        // The member that had stopped reading reads again. It gets the failures that fitted into the queue, and then a
+        // request to compare the two caches.
         let received = tokio::time::timeout(2 * PATIENCE, async {
             let mut received = 0;
             loop {

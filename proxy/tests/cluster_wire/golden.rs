@@ -22,7 +22,7 @@ fn encoded(message: &Message) -> Vec<u8> {
     out
 }
 
-/// Frames of new samples are written beside the others, once.
+/// If a sample message has no golden file yet, this test writes one beside the others.
 #[test]
 fn every_frame_ever_written_is_still_read() {
     let mut missing = Vec::new();
@@ -58,9 +58,9 @@ fn messages_are_encoded_exactly_as_in_their_golden_frames() {
 }
 
 #[test]
-fn every_kind_of_message_has_a_golden_frame_and_every_frame_a_sample() {
+fn every_message_kind_has_a_golden_frame_and_every_golden_frame_has_a_sample_message() {
     let written: BTreeSet<u8> = samples::all().iter().map(|(_, message)| encoded(message)[4]).collect();
-    // The kinds must have no gap, because a gap would mean that a kind has no sample.
+    // The numbers of the message kinds must have no gap, because a gap would mean that a kind has no sample message.
     assert_eq!(written, (0x01..=0x17).chain(0x98..=0x99).collect());
     assert_eq!(wire::decode(&[0x18, 0]), Err(wire::DecodeError::Kind(0x18)), "a new kind needs a sample");
     let named: BTreeSet<String> = samples::all().iter().map(|(name, _)| format!("{name}.bin")).collect();

@@ -82,11 +82,12 @@ fn the_length_of_a_frame_is_checked_before_its_body_is_read() {
 fn counts_that_exceed_the_frame_or_their_limit_are_errors() {
     let sent = [0; 8];
     let facts = |rest: &[u8]| wire::decode(&[&[0x03, 0][..], &sent, rest].concat());
-    // 65,535 verdicts; 65,535 runs; 65,535 records of 65,535 bytes.
+    // Three short frames that claim to hold 65,535 bind responses, 65,535 lists of records, and 65,535 records of
+    // 65,535 bytes.
     assert_eq!(facts(&[255, 255]), Err(DecodeError::Truncated));
     assert_eq!(facts(&[0, 0, 255, 255]), Err(DecodeError::Truncated));
     assert_eq!(facts(&[0, 0, 1, 0, 1, 255, 255, 255, 255]), Err(DecodeError::Truncated));
-    // A failure without a verdict to refer to.
+    // A failure record that refers to a bind response, although the message contains none.
     let record = [0; 59];
     let one = [&[0, 0, 1, 0, 1, 59, 0, 1, 0][..], &record].concat();
     assert_eq!(facts(&one), Err(DecodeError::Value("verdict index")));
@@ -101,7 +102,7 @@ fn counts_that_exceed_the_frame_or_their_limit_are_errors() {
 }
 
 #[test]
-fn a_faulty_member_cannot_send_a_success_or_an_expiry_that_overflows() {
+fn a_faulty_member_cannot_send_a_successful_bind_response_or_an_expiry_that_overflows() {
     let lease = |verdict: &[u8]| {
         let length = (verdict.len() as u16).to_le_bytes();
         wire::decode(&[&[0x0E, 0][..], &[0; 8], &[3], &length, verdict].concat())
@@ -127,7 +128,7 @@ fn a_faulty_member_cannot_send_a_success_or_an_expiry_that_overflows() {
 }
 
 #[test]
-fn no_decoding_error_contains_a_digest() {
+fn the_debug_output_of_a_decoded_message_contains_no_hash() {
     for (name, message) in samples::all() {
         // The keys of the samples count upwards: 40, 41, 42 in hexadecimal or 64, 65, 66 in decimal.
         let printed = format!("{message:?}");

@@ -1,4 +1,5 @@
-//! A list of introductions is only a hint, so no fault in it ends a connection.
+//! A list of introductions (addresses at which other members can probably be reached) is only a hint, so an error in it
+//! never ends a connection.
 
 use bindproxy_core::cluster::message::{Introduction, Message, NodeId};
 use bindproxy_core::cluster::wire::{self, LENGTH_FIELD_BYTES, MAX_INTRODUCTIONS};
@@ -27,13 +28,13 @@ fn the_encoding_of_ipv4_and_ipv6_addresses_is_stable() {
 }
 
 #[test]
-fn a_list_that_is_too_long_is_truncated() {
+fn a_list_of_member_addresses_that_is_too_long_is_truncated() {
     let long = frame(&list(&vec!["192.0.2.1:7946"; 10_000]));
     assert_eq!(wire::decode(&long), Ok(list(&["192.0.2.1:7946"; MAX_INTRODUCTIONS])));
 }
 
 #[test]
-fn a_truncated_list_is_skipped() {
+fn a_truncated_list_of_member_addresses_is_skipped() {
     let whole = frame(&list(&["192.0.2.1:7946"]));
     for end in 2..whole.len() {
         assert_eq!(wire::decode(&whole[..end]), Ok(Message::Unknown(KIND)));

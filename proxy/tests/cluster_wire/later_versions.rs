@@ -14,7 +14,8 @@ fn frame(message: &Message) -> Vec<u8> {
     out[LENGTH_FIELD_BYTES..].to_vec()
 }
 
-/// Decodes facts as another version might write them: a single verdict, then these runs of records.
+/// Decodes a message of cache updates (facts) as another version might write it: a single bind response, then these
+/// lists of records.
 fn facts(runs: &[(u8, u16, &[Vec<u8>])]) -> Result<Message, DecodeError> {
     let verdict = samples::verdict(49, "");
     let mut frame = [&[0x03, 0][..], &samples::SENT.0.to_le_bytes(), &[1, 0]].concat();
@@ -30,7 +31,7 @@ fn facts(runs: &[(u8, u16, &[Vec<u8>])]) -> Result<Message, DecodeError> {
     wire::decode(&frame)
 }
 
-/// One fact, and its record as this version writes it.
+/// Returns one cache update (a fact), with its record as this version encodes it.
 fn one(fact: Fact, size: usize) -> (Fact, Vec<u8>) {
     let frame = frame(&Message::Facts { sent: samples::SENT, facts: vec![fact.clone()] });
     (fact, frame[frame.len() - size..].to_vec())
@@ -65,7 +66,7 @@ fn records_that_lack_a_field_are_refused() {
 }
 
 #[test]
-fn unknown_facts_are_skipped_only_if_their_kind_is_optional() {
+fn unknown_cache_updates_are_skipped_only_if_their_kind_is_optional() {
     let (fact, record) = one(samples::failure(1, &samples::verdict(49, "")), 59);
     let read = facts(&[(0x84, 3, &[vec![1, 2, 3], vec![4, 5, 6]]), (1, 59, &[record])]);
     assert_eq!(read, Ok(Message::Facts { sent: samples::SENT, facts: vec![fact] }));
@@ -92,7 +93,7 @@ fn flags_are_written_as_zero_and_ignored_when_read() {
 }
 
 #[test]
-fn kinds_that_may_be_skipped_have_their_highest_bit_set() {
+fn message_kinds_that_may_be_skipped_have_their_highest_bit_set() {
     assert_eq!(wire::decode(&[0xC2, 0, 1, 2, 3]), Ok(Message::Unknown(0xC2)));
     assert_eq!(wire::decode(&[0x80, 0]), Ok(Message::Unknown(0x80)));
     for kind in (0x18..0x80).chain([0]) {

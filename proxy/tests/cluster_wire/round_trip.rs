@@ -1,4 +1,4 @@
-//! Every message decodes to what was encoded, and long lists of facts are split into frames that fit.
+//! Every message decodes to what was encoded, and long lists of cache updates (facts) are split into frames that fit.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use proptest::prelude::*;
 
 use super::samples;
 
-/// The latest time that fits into a stamp.
+/// The latest time that fits into the 44 bits of a timestamp.
 const LATEST: u64 = (1 << 44) - 1;
 
 fn tick() -> impl Strategy<Value = Tick> {
@@ -41,7 +41,8 @@ fn digest() -> impl Strategy<Value = Digest> {
     any::<[u8; 16]>().prop_map(Digest)
 }
 
-/// Generates few enough verdicts that facts share them, sometimes as the same allocation.
+/// Generates bind responses from a set that is small enough for several cached failures to share one, sometimes as the
+/// same allocation.
 fn any_verdict() -> impl Strategy<Value = Arc<Verdict>> {
     let shared: Vec<_> = (0..6).map(|number| samples::verdict(49, &"x".repeat(number))).collect();
     prop_oneof![
@@ -240,7 +241,7 @@ proptest! {
 }
 
 #[test]
-fn a_long_list_of_facts_is_split_into_frames_that_fit() {
+fn a_long_list_of_cache_updates_is_split_into_frames_that_fit() {
     let verdict = samples::verdict(49, "wrong");
     let facts: Vec<Fact> = (0..20_000).map(|number| samples::failure((number % 100) as u8, &verdict)).collect();
     for budget in [MAX_PUSH_BYTES, MAX_FRAME_BYTES] {
@@ -263,14 +264,14 @@ fn a_long_list_of_facts_is_split_into_frames_that_fit() {
 }
 
 #[test]
-fn too_many_fingerprints_are_an_error() {
+fn a_cache_comparison_message_with_too_many_fingerprints_fails_to_encode() {
     let leaves = vec![Leaf { index: 1, fingerprints: vec![7; 40_000] }];
     let message = Message::Leaves { sync: SyncId(1), cut: Tick(1), leaves };
     assert_eq!(wire::encode(&message, &mut Vec::new()), Err(EncodeError::TooLong));
 }
 
 #[test]
-fn an_oversized_value_is_an_error_or_is_sent_without_its_verdict() {
+fn an_oversized_message_is_an_error_or_is_sent_without_its_bind_response() {
     let long = samples::verdict(49, &"z".repeat(verdict::MAX_OCTETS));
     let encoded = |message: &Message| {
         let mut out = Vec::new();
@@ -294,17 +295,17 @@ fn an_oversized_value_is_an_error_or_is_sent_without_its_verdict() {
     assert_eq!(encoded(&Message::Hello(hello)), Err(EncodeError::LongText));
 }
 
-/// Fills whole frames.
+/// These tests are slow, because they fill whole frames.
 mod slow {
     use super::*;
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Each frame holds as many facts as fit and no more, whatever the facts are.
+        /// Each frame holds as many cache updates (facts) as fit and no more, whatever the updates are.
         #[test]
         #[ignore = "make test-slow"]
-        fn each_frame_is_filled_with_as_many_facts_as_fit(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
+        fn each_frame_is_filled_with_as_many_cache_updates_as_fit(facts in vec(facts(), 0..6), budget in 5_000_usize..80_000) {
             let facts = facts.concat();
             let fitting = wire::facts_that_fit(&facts, budget);
             let length = |count: usize| {

@@ -1,4 +1,5 @@
-//! One message of every kind, and more of those that have several forms. The golden frames hold the same.
+//! Sample messages: one of every kind, and more for the kinds that have several forms. The golden frames hold the same
+//! messages.
 
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use bindproxy_core::time::Tick;
 
 pub(crate) const SENT: Tick = Tick(27_993_600_000);
 
-/// A refusal as a directory writes it.
+/// Returns a bind response that rejects the bind, as a directory would encode it.
 pub(crate) fn verdict(code: u32, diagnostic: &str) -> Arc<Verdict> {
     answer(&build::bind_response(3, code, diagnostic))
 }
@@ -27,7 +28,7 @@ fn answer(message: &[u8]) -> Arc<Verdict> {
     Arc::new(Verdict::from_response(message, &peek).unwrap())
 }
 
-/// A refusal with the password policy's control (accountLocked) in front of another one.
+/// Returns a bind rejection with two controls: the password policy control (accountLocked), followed by another one.
 pub(crate) fn verdict_with_controls() -> Arc<Verdict> {
     let control = |oid: &[u8], value: &[u8]| {
         let mut control = vec![0x30, (4 + oid.len() + value.len()) as u8, 4, oid.len() as u8];

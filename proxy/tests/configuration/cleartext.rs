@@ -31,7 +31,7 @@ fn a_local_listener_or_a_cleartext_upstream_needs_no_explicit_cleartext_option()
 }
 
 #[test]
-fn configurations_from_the_operator_or_an_invitation_allow_cleartext_explicitly() {
+fn a_generated_configuration_states_explicitly_that_a_listener_allows_cleartext() {
     for (omitting, option) in [("", "tls"), (", tls: StartTLS", "requireTLS")] {
         let text = format!(
             "listeners: [{{name: a, address: '[::]:389'{omitting}}}]\nupstreams: [{{name: b, {ENCRYPTED}}}]\n\

@@ -76,7 +76,7 @@ fn members_can_be_found_by_dns_srv_or_a_static_list() {
     assert_eq!(peers("{dns: \"peers.example:5\"}"), Some(Peers::Dns { name: "peers.example".into(), port: 5 }));
     let name = "_peers._tcp.peers.example";
     assert_eq!(peers(&format!("{{srv: {name}}}")), Some(Peers::Srv { name: name.into() }));
-    // The node itself may be listed.
+    // The member may list its own address.
     let listed = peers("{static: [\"10.0.0.7:7946\", \"[2001:db8::8]:1\", \"corp-2:7946\"]}");
     let listed_as = |host: &str, port| HostPort { host: host.into(), port };
     assert_eq!(

@@ -77,7 +77,7 @@ fn check_prints_every_problem_and_exits_with_2() {
 }
 
 #[test]
-fn a_missing_file_a_folder_and_a_wrong_encoding_are_explained() {
+fn a_missing_file_a_folder_and_a_wrong_encoding_as_the_configuration_are_explained() {
     let folder = Folder::new();
     folder.write("latin1.yaml", b"# caf\xe9\n");
     for (file, cause) in [

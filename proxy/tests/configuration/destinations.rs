@@ -1,4 +1,4 @@
-//! A token and a flush go only to the proxy that the user meant.
+//! The admin token and a `flush` request are sent only to the proxy that the user meant.
 
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
@@ -116,7 +116,7 @@ fn the_token_is_not_sent_to_an_address_from_a_world_writable_file() {
 }
 
 #[test]
-fn a_flush_proceeds_if_the_working_directory_file_is_also_in_a_standard_location() {
+fn flush_trusts_a_configuration_in_the_working_directory_if_that_is_a_standard_location() {
     let site = Site::new();
     let standard_place = site.folder.path().join(".config/bindproxy");
     fs::set_permissions(standard_place.join("bindproxy.yaml"), Permissions::from_mode(0o666)).unwrap();
@@ -125,7 +125,7 @@ fn a_flush_proceeds_if_the_working_directory_file_is_also_in_a_standard_location
 }
 
 #[test]
-fn an_unreadable_address_is_an_error_instead_of_falling_back_to_the_default() {
+fn an_unreadable_admin_address_is_an_error_instead_of_falling_back_to_the_default() {
     let site = Site::new();
     fs::remove_file(site.folder.path().join(".config/bindproxy/bindproxy.yaml")).unwrap();
     for (text, problem) in [

@@ -37,7 +37,7 @@ fn cleartext_to_discovered_servers_must_be_allowed_explicitly() {
 }
 
 #[test]
-fn ldaps_on_the_port_of_an_ldap_record_gets_a_warning_and_affinity_gets_none() {
+fn ldaps_on_the_port_of_an_ldap_srv_record_gets_a_warning_but_the_affinity_strategy_does_not() {
     let folder = Folder::furnished();
     let warnings = |port: &str| {
         let text = with(&format!("discover: {{srv: _ldap._tcp.corp.example}}, {TLS}, {port}"));

@@ -27,7 +27,7 @@ fn an_empty_section_gets_a_warning_unless_it_disables_a_section_of_an_earlier_fi
 }
 
 #[test]
-fn a_protection_without_a_value_or_in_shadow_mode_gets_a_warning() {
+fn a_security_option_left_empty_or_soft_lockout_in_shadow_mode_gets_a_warning() {
     for (text, expected) in [
         (format!("{BASE}cache:\n  mode:\n"), "cache.mode: it has no value"),
         (BASE.replace("name: a,", "name: a, cacheMode: ,"), "listeners[0].cacheMode: it has no value"),

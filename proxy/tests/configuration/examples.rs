@@ -63,7 +63,7 @@ fn the_small_examples_have_account_state_tracking() {
 }
 
 #[test]
-fn the_example_of_each_directory_is_complete() {
+fn the_example_for_each_directory_has_account_state_tracking_and_a_status_page_login() {
     let folder = furnished();
     for name in ["openldap", "389ds", "active-directory", "freeipa", "opendj"] {
         let text = fs::read_to_string(deploy().join(format!("examples/{name}.yaml"))).unwrap();
@@ -102,7 +102,7 @@ fn the_sidecar_example_accepts_ldap_only_on_loopback_and_needs_no_secrets() {
 }
 
 #[test]
-fn the_examples_show_the_preset_of_their_directory() {
+fn each_example_shows_the_bind_response_preset_for_its_directory() {
     let folder = furnished();
     for (name, preset) in [
         ("openldap", config::VerdictPreset::OpenLdap),
@@ -175,7 +175,7 @@ fn the_start_script_writes_the_configuration_of_each_member_and_the_balancer() {
 }
 
 #[test]
-fn the_ca_is_rotated_step_by_step() {
+fn the_cluster_examples_certificate_script_rotates_the_ca_step_by_step() {
     let folder = cluster();
     script(&folder, "start.sh", &["1"]);
     let load = || merged(&folder, &["base.yaml", "node-0.yaml"]);
@@ -220,7 +220,7 @@ fn unit_setting(name: &str) -> u32 {
 }
 
 #[test]
-fn the_systemd_unit_allows_what_the_manual_configures() {
+fn the_systemd_unit_provides_the_folders_that_the_manuals_examples_write_to() {
     let unit = fs::read_to_string(deploy().join("bindproxy.service")).unwrap();
     let has = |line: &str| unit.lines().any(|written| written == line);
     for (page, path, folder) in [

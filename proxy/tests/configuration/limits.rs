@@ -7,7 +7,7 @@ use bindproxy::config;
 use super::folder::Folder;
 use super::problems::BASE;
 
-/// Returns `count` sources, each with `more` as its last fields.
+/// Returns `count` entries for the `sources` section, each with `more` as its last fields.
 fn sources(count: usize, more: &str) -> String {
     (0..count).fold(String::new(), |mut text, number| {
         writeln!(text, "- {{cidr: 10.{}.{}.0/24, {more}}}", number / 256, number % 256).unwrap();
@@ -43,7 +43,7 @@ fn each_exceeded_limit_is_stated_in_the_error() {
 }
 
 #[test]
-fn every_one_of_many_sources_is_shown_with_its_file() {
+fn the_shown_configuration_names_the_file_of_each_of_a_thousand_sources_entries() {
     let folder = Folder::new();
     folder.write("c.yaml", format!("{BASE}sources:\n{}", sources(1_000, "name: Office")));
     let mut shown = Vec::new();

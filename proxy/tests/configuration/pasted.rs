@@ -59,7 +59,7 @@ fn curly_quotes_are_pointed_out_in_the_error() {
 }
 
 #[test]
-fn the_remedy_for_a_list_of_hosts_is_one_upstream_for_each() {
+fn the_error_for_a_list_of_hosts_suggests_one_upstream_for_each() {
     let of = |host: &str| Folder::new().problems(&format!("{LISTENERS}upstreams:\n- name: b\n  host: {host}\n"));
     for (hosts, first) in [
         ("ldaps://dc1.corp.example, ldaps://dc2.corp.example", "`host: dc1.corp.example` and `tls: {mode: LDAPS}`"),

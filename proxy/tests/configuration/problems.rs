@@ -683,7 +683,7 @@ drain: {timeoutSeconds: 4294967295}
 }
 
 #[test]
-fn invalid_verdict_rules_are_reported() {
+fn invalid_rules_for_which_bind_responses_are_cached_are_reported() {
     expect(
         &format!(
             "{BASE}{}",
@@ -929,7 +929,7 @@ applications:
 }
 
 #[test]
-fn each_place_in_elsewhere_needs_a_unique_nonempty_name() {
+fn each_entry_of_the_elsewhere_section_needs_a_unique_nonempty_name() {
     expect(
         &format!("{BASE}elsewhere: [{{name: Wi-Fi}}, {{name: ' '}}, {{name: VPN, hint: ' '}}, {{name: 'Wi-Fi '}}]\n"),
         &[

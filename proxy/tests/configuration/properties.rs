@@ -81,7 +81,7 @@ fn piece() -> impl Strategy<Value = String> {
     ]
 }
 
-/// A change of a text at some place.
+/// Returns `text` with `removed` characters at `place` replaced by `inserted`.
 fn mutated(text: &str, place: prop::sample::Index, removed: usize, inserted: &str) -> String {
     let characters: Vec<char> = text.chars().collect();
     let at = place.index(characters.len());
@@ -186,7 +186,7 @@ fn hash(text: &str) -> ConfigHash {
 }
 
 #[test]
-fn the_hash_ignores_defaults_that_are_written_out() {
+fn the_configuration_hash_ignores_defaults_that_are_written_out() {
     let written = "\
 # every default
 upstreams:
@@ -211,7 +211,7 @@ limits: {maxMessageBytes: 16777216}
 }
 
 #[test]
-fn the_hash_changes_with_every_setting_but_not_with_the_folder() {
+fn the_configuration_hash_changes_with_every_setting_but_not_with_the_folder() {
     let changes = [
         SMALL.to_owned(),
         SMALL.replace("3389", "3390"),
@@ -241,8 +241,8 @@ mod slow {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Whichever value is replaced, and with whatever, the shape check must find the mistake before serde does. A
-        /// problem without a path would come from serde.
+        /// Whichever value is replaced, and with whatever, the configuration's own check of fields and types must find
+        /// the mistake before serde does. A problem without a path would come from serde.
         #[test]
         #[ignore = "make test-slow"]
         fn any_wrong_value_is_reported_with_its_path(place in any::<prop::sample::Index>(), value in any_value()) {
@@ -258,7 +258,7 @@ mod slow {
 
         #[test]
         #[ignore = "make test-slow"]
-        fn the_hash_ignores_field_order_and_comments(seed in any::<u64>()) {
+        fn the_configuration_hash_ignores_field_order_and_comments(seed in any::<u64>()) {
             let text = shuffled(&full(), seed);
             let loaded = folder().load(&text).unwrap();
             prop_assert_eq!(loaded.hash, ConfigHash::of(&serde_json::from_value(full()).unwrap()));

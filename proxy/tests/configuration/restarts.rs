@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-/// Returns the name of the field whose type and marks are on this line, in a list of links or below a heading.
+/// Returns the name of the field that this line of the configuration reference describes. The line has the field's type
+/// and notes, and is in a list of links or below a heading.
 fn field_name(line: &str) -> Option<&str> {
     let (name, rest) = line.trim_start_matches("- [").strip_prefix('`')?.split_once('`')?;
     rest.starts_with([':', ']']).then_some(name)
 }
 
-/// Returns the fields of a reference page that lack `mark`.
+/// Returns the fields of a reference page whose description lacks the text `mark`.
 fn unmarked(page: &str, mark: &str) -> Vec<String> {
     let mut section = "";
     let mut fields = Vec::new();

@@ -34,7 +34,7 @@ impl Chain {
         Self { root: root.pem(), issuing: issuing.pem(), leaf, key }
     }
 
-    /// Returns a folder with the clean files.
+    /// Returns a folder with the certificate files in their plain form.
     fn folder(&self) -> Folder {
         let folder = Folder::new();
         folder.write("ca.crt", &self.root);
@@ -129,7 +129,7 @@ fn another_encoding_is_an_error_that_says_to_save_the_file_as_utf_8() {
 }
 
 #[test]
-fn a_doubtful_password_is_used_unchanged_and_gets_a_warning() {
+fn a_password_with_stray_spaces_quotes_or_invisible_characters_is_used_unchanged_with_a_warning() {
     let folder = Folder::furnished();
     for (password, cause) in [
         (&b"s3cret "[..], "it ends with a space"),
@@ -255,7 +255,7 @@ fn a_file_with_a_damaged_part_is_rejected_instead_of_skipping_the_part() {
     }
 }
 
-/// Returns the arguments of the `openssl` command in a remedy.
+/// Returns the arguments of the `openssl` command that an error message suggests.
 fn suggested(problem: &str) -> &str {
     problem.split("`openssl ").nth(1).and_then(|rest| rest.split('`').next()).unwrap_or_else(|| panic!("{problem}"))
 }
@@ -292,7 +292,7 @@ fn the_suggested_command_for_an_archive_with_a_pass_phrase_works() {
     }
 }
 
-/// Every form of two certificates.
+/// Two certificates, saved in every supported file format.
 static SAMPLES: std::sync::LazyLock<saved::Forms> = std::sync::LazyLock::new(|| {
     let Chain { root, issuing, .. } = Chain::new();
     saved::certificates(&[&root, &issuing])
@@ -302,7 +302,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_line_survives_every_encoding(line in "[!-~]{4}[^\\p{C}]{0,2}[ -~]{0,20}") {
+    fn any_line_of_text_is_read_back_unchanged_from_every_file_encoding(line in "[!-~]{4}[^\\p{C}]{0,2}[ -~]{0,20}") {
         for (form, contents) in saved::texts(&line) {
             let text = text_file::decode(&contents).unwrap();
             prop_assert_eq!(text_file::value(text.as_bytes()), line.as_bytes(), "{}", form);

@@ -179,7 +179,7 @@ fn client_certificates_are_ignored_optional_or_required_as_configured() {
 }
 
 #[test]
-fn a_ticket_of_an_old_configuration_is_not_resumed() {
+fn a_tls_session_ticket_from_before_a_reload_is_not_resumed() {
     let folder = Folder::furnished();
     let old = folder.load(&text("", "")).unwrap();
     let new = folder.load(&text("", "")).unwrap();

@@ -49,7 +49,7 @@ fn the_remedy_for_a_backslash_in_double_quotes_is_single_quotes() {
 }
 
 #[test]
-fn a_value_that_needs_quotes_is_shown_with_them() {
+fn the_error_for_a_value_that_needs_quotes_shows_it_quoted() {
     let folder = Folder::furnished();
     let upstream = "upstreams: [{name: b, host: localhost}]\n";
     for frame in ["listeners:\n- name: a\n  @@\n", "listeners:\n- {name: a, @@}\n"] {
@@ -73,7 +73,7 @@ fn a_value_that_needs_quotes_is_shown_with_them() {
 }
 
 #[test]
-fn a_malformed_dn_gets_a_remedy() {
+fn the_error_for_a_malformed_dn_suggests_a_fix() {
     let folder = Folder::furnished();
     let frame = format!("{BASE}directory:\n  @@\n");
     assert_remedy_can_be_pasted(&folder, &frame, "baseDNs: DC=example,DC=test", "baseDNs: ['DC=example,DC=test']");
@@ -101,7 +101,7 @@ fn a_malformed_dn_gets_a_remedy() {
 }
 
 #[test]
-fn a_value_in_place_of_a_section_is_shown_in_its_field() {
+fn the_error_for_a_plain_value_in_place_of_a_section_suggests_the_field_for_it() {
     let folder = Folder::furnished();
     let upstream = format!("{LISTENER}upstreams:\n- name: b\n  host: localhost\n  @@\n");
     assert_remedy_can_be_pasted(&folder, &upstream, "tls: LDAPS", "tls: {mode: LDAPS}");
@@ -125,7 +125,7 @@ fn a_value_in_place_of_a_section_is_shown_in_its_field() {
 }
 
 #[test]
-fn a_url_in_place_of_a_host_is_split_into_fields() {
+fn the_error_for_a_url_in_place_of_a_host_suggests_separate_fields() {
     let folder = Folder::furnished();
     let frame = |fields: &str| format!("{LISTENER}upstreams: [{{name: b, {fields}}}]\n");
     for (url, lines) in [

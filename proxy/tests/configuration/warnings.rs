@@ -28,7 +28,7 @@ fn an_admin_address_reachable_from_other_hosts_gets_no_warning() {
 }
 
 #[test]
-fn elsewhere_without_account_state_tracking_gets_a_warning() {
+fn the_elsewhere_section_without_account_state_tracking_gets_a_warning() {
     let text = format!("{BASE}elsewhere: [{{name: Wi-Fi}}]\n");
     let warning = "elsewhere: without `directory`, the proxy cannot read the failure count, and never names these \
         places; configure `directory`, or remove this section";
@@ -50,7 +50,7 @@ fn unused_tls_settings_get_a_warning() {
 }
 
 #[test]
-fn a_sharing_threshold_that_has_no_effect_gets_a_warning() {
+fn a_connection_sharing_threshold_that_has_no_effect_gets_a_warning() {
     let with = |policy| warnings(&Folder::new(), &format!("{BASE}upstreamPolicy: {{{policy}}}\n"));
     assert_eq!(with("sharing: {aboveConnections: 5}"), Vec::<String>::new());
     assert_eq!(
@@ -67,7 +67,7 @@ fn a_sharing_threshold_that_has_no_effect_gets_a_warning() {
 }
 
 #[test]
-fn an_unreachable_rule_gets_a_warning() {
+fn a_cache_rule_that_an_earlier_rule_hides_gets_a_warning() {
     let text = format!(
         "{BASE}cache: {{verdicts: {{rules: [{{code: 49, action: Cache}}, {{code: 49, diagnosticContains: x, action: Ignore}}, {{code: 50, action: Ignore}}]}}}}\n"
     );

@@ -104,7 +104,8 @@ fn terminated_after(configuration: &Path, line: &str, during: impl FnOnce()) -> 
 #[test]
 fn a_member_that_is_still_joining_stops_at_once() {
     let folder = Scratch::new("pod");
-    // This seed never answers, so the join would last until its timeout.
+    // The other member's address accepts connections but never answers, so joining the cluster would last until its
+    // timeout.
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let cluster = Cluster::at(folder.path(), CLUSTER, &[free_address(), mute.local_addr().unwrap()]);
     let configuration = write(&cluster.member(0), 389, "", &folder);

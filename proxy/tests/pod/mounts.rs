@@ -188,7 +188,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn a_swap_of_either_file_reloads_both() {
+    fn swapping_either_of_two_mounted_configuration_files_reloads_both() {
         let folder = Scratch::new("pod");
         let admin = free_address();
         let base = |ttl: u32| {

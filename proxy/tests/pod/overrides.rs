@@ -12,7 +12,7 @@ use bindproxy_testkit::wait::{PATIENCE, until};
 
 use super::fixture::{furnish, program, status};
 
-/// A folder with what a member's configuration names, and the configuration.
+/// Returns a folder with the files that a member's configuration refers to, and that configuration.
 fn furnished(cluster_address: &str, discovery: &str) -> (Scratch, String) {
     let folder = Scratch::new("pod");
     furnish(&folder);

@@ -92,7 +92,8 @@ fn statusz_reports_why_each_directory_server_is_not_used() {
         ("mute", UpstreamReason::Unavailable),
         ("busy", UpstreamReason::Unavailable),
     ];
-    // On a busy machine, a check may first fail with the short timeout that the black hole needs.
+    // On a busy machine, a check may first fail with the short timeout that is set for the server that drops connection
+    // attempts.
     let known = until("every reason is known", PATIENCE, || {
         let upstreams = status(admin).upstreams;
         let reasons: Vec<_> = upstreams.iter().map(|upstream| (upstream.name.as_str(), upstream.reason)).collect();
@@ -114,7 +115,7 @@ fn statusz_reports_why_each_directory_server_is_not_used() {
 mod slow {
     use super::*;
 
-    /// Waits for the end of a join.
+    /// Slow, because it waits until the proxy has finished trying to join its cluster.
     #[test]
     #[ignore = "make test-slow"]
     fn statusz_shows_the_active_configuration_and_when_certificates_expire() {

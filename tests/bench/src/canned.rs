@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_gets_an_entry_and_a_result_and_an_unbind_ends() {
+    fn a_search_gets_an_entry_and_a_result_and_an_unbind_ends_the_connection() {
         let canned = Canned::new(BindAnswer::Accept);
         let (out, _, close) = answers(
             &canned,

@@ -1,6 +1,6 @@
 //! CPU time and memory of processes, from `/proc` (Linux).
 //!
-//! CPU time comes in steps of 10 ms, so a window of two seconds is good to half a percent of a core.
+//! CPU time comes in steps of 10 ms, so a measurement of two seconds is accurate to half a percent of a core.
 
 use std::fs;
 

@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_code_of_a_long_form_response_is_found() {
+    fn the_result_code_is_found_in_a_response_with_long_form_lengths() {
         let frame = [0x30, 0x84, 0, 0, 0, 16, 2, 1, 1, 0x61, 0x84, 0, 0, 0, 7, 0x0a, 1, 49, 4, 0, 4, 0];
         let (id, operation) = id_and_operation(&frame).unwrap();
         assert_eq!((id, result_code(&frame, operation).unwrap()), (1, 49));

@@ -150,7 +150,7 @@ impl ActiveDirectory {
         Endpoint::tcp(self.secure_address).secured(Security::Ldaps, &self.authority.ca_file)
     }
 
-    /// [`ActiveDirectory::ldaps`], because it knows no StartTLS.
+    /// Returns [`ActiveDirectory::ldaps`], because this directory does not support StartTLS.
     pub fn start_tls(&self) -> Endpoint {
         self.ldaps()
     }

@@ -169,7 +169,7 @@ impl Session {
             let value = ber::element(0x8B, identity.as_bytes());
             ldap_result(op::EXTENDED_RESPONSE, code::SUCCESS, b"", "", &value)
         } else if name == oid::FAST_BIND {
-            // [MS-ADTS] 3.1.1.3.4.2.1
+            // Fast bind mode is refused on a connection that has already logged in ([MS-ADTS] 3.1.1.3.4.2.1).
             let code = if self.has_logged_in { code::UNWILLING_TO_PERFORM } else { code::SUCCESS };
             ldap_result(op::EXTENDED_RESPONSE, code, b"", "", &[])
         } else {

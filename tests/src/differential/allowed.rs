@@ -8,7 +8,7 @@ use super::step::{Kind, Request, Step};
 use super::work::Work;
 use crate::ldap::Frame;
 
-/// A step with a difference.
+/// A test step whose result through the proxy differs from its result without the proxy.
 #[derive(Clone, Copy, Debug)]
 pub struct Case<'a> {
     pub kind: Kind,
@@ -32,8 +32,8 @@ pub struct SharingLimits {
 }
 
 impl Case<'_> {
-    /// Returns the row that allows `difference`. A row that applies with default settings can never allow a refusal or
-    /// a disconnection.
+    /// Returns the row of the table of intended differences that allows `difference`. A row that applies with default
+    /// settings can never allow a refusal or a disconnection.
     pub fn allowed_by(self, table: &[Allowed], difference: &Difference) -> Option<&'static str> {
         let applies = |row: &&Allowed| match row.applies {
             Applies::Always => !self.turns_away(difference),
@@ -138,18 +138,19 @@ pub const ALLOWED: &[Allowed] = &[
                 }
         },
     },
-    // The generated steps have no request outstanding at an outage, and an idle client is closed as it is without the
-    // proxy.
+    // This row never matches. The generated test steps have no request outstanding during an outage, and an idle client
+    // is closed just as it is without the proxy.
     Allowed { heading: "The directory is unavailable", applies: Applies::Always, explains: |_, _| false },
     Allowed {
         heading: "State left over from an earlier bind",
         applies: Applies::Always,
         explains: |case, difference| match (case.kind, difference) {
-            // The answer contains the text of an earlier failure.
+            // Without the proxy, OpenLDAP's answer to a SASL bind contains the text of an earlier failure.
             (Kind::OpenLdap, Difference::Answers(_, Some(request), [direct, proxied])) if request.is_sasl() => {
                 code(direct) == code(proxied) && proxied.iter().all(|answer| answer.diagnostic().ends_with(": "))
             }
-            // A SASL exchange that continues after another bind, whatever mechanism the next bind names.
+            // Without the proxy, Samba continues a SASL exchange after another bind, whatever mechanism the next bind
+            // names.
             (Kind::Samba, Difference::Answers(_, Some(request), [direct, proxied])) if request.is_sasl() => {
                 code(direct) != Some(1) && code(proxied) == Some(1)
             }
@@ -158,7 +159,7 @@ pub const ALLOWED: &[Allowed] = &[
             {
                 code(direct) == Some(49) && code(proxied) == Some(14)
             }
-            // The identity is the name from an earlier failed bind.
+            // Without the proxy, 389 DS gives a SASL PLAIN login the name from an earlier failed bind as its identity.
             (Kind::DirectoryServer389, Difference::Identity(_)) => {
                 case.follows_plain_login_of_another(case.proxied.answers.len())
             }

@@ -1,4 +1,4 @@
-//! A client that plays steps, either directly or through the proxy.
+//! A client that runs the steps of a differential test, either directly against the directory or through the proxy.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -42,11 +42,11 @@ pub struct Client {
 struct Past {
     /// The client has used StartTLS. Behind a proxy, the directory does not see that.
     upgraded: bool,
-    /// The client has sent a bind other than a simple LDAPv3 bind. The next bind may get another connection to the
-    /// directory.
+    /// The client has sent a bind other than a simple LDAPv3 bind. Through the proxy, the next bind may then get
+    /// another connection to the directory.
     odd_bind: bool,
-    /// The client has sent an unknown extended operation, or a request that may have been abandoned. Then, too, the
-    /// next bind gets another connection to the directory.
+    /// The client has sent an unknown extended operation, or a request that may have been abandoned. Through the proxy,
+    /// the next bind then gets another connection to the directory.
     out_of_step: bool,
     logged_in: bool,
     /// The directory has said that it waits for the next step of a SASL login.
@@ -54,7 +54,8 @@ struct Past {
 }
 
 impl Client {
-    /// Returns a client that connects at its first step. `name` is the prefix of the marks in its search filters.
+    /// Returns a client that connects at its first step. `name` is the prefix of the unique strings that identify its
+    /// searches in their filters.
     pub fn new(side: &Side, login: Option<Login>, name: String) -> Self {
         let searches = Searches::new(side.kind, name);
         Self { side: side.clone(), login, connection: None, past: Past::default(), searches }
@@ -65,7 +66,8 @@ impl Client {
         self.connection = None;
     }
 
-    /// Ends the connection, and returns the marks of all searches for which the directory may still hold state.
+    /// Ends the connection, and returns the identifying strings of all searches for which the directory may still hold
+    /// state.
     pub fn leave(self) -> Vec<String> {
         self.searches.into_left()
     }
@@ -160,7 +162,8 @@ impl Client {
             self.past.odd_bind |= !is_login && bind != Request::Anonymous;
             // A bind that may stay unanswered counts as failed on both sides, so that both go on in the same way.
             let succeeded = sent.answered == Answered::Always && frames.last().is_some_and(|last| last.code() == 0);
-            // See "A failed bind ends the previous authentication" in `docs/differences.md`.
+            // The proxy may have changed the upstream connection at this bind, so earlier paged search cookies are no
+            // longer valid. See "A failed bind ends the previous authentication" in `docs/differences.md`.
             if !is_login || !succeeded || self.past.odd_bind || self.past.out_of_step || self.side.shares {
                 self.searches.forget_cookies();
             }

@@ -1,4 +1,4 @@
-//! What differs between two outcomes of one step. Does no I/O.
+//! Finds the differences between the outcomes of one test step with and without the proxy. Does no I/O.
 
 use std::fmt;
 
@@ -12,12 +12,13 @@ use super::wire::Answered;
 use crate::ldap::Frame;
 use crate::request::PAGED_RESULTS;
 
-/// One difference. The first value is the directory's own, the second the proxy's.
+/// One difference between a direct connection and one through the proxy. Of two values, the first is from the directory
+/// itself, and the second from the proxy.
 #[derive(Clone, Debug)]
 pub enum Difference {
-    /// The answers to a request, which is given by its place in the step.
+    /// The answers to a request differ. The number is the request's position in the test step.
     Answers(usize, Option<Request>, [Vec<Frame>; 2]),
-    /// Messages that answer no request.
+    /// The messages that answer no request differ.
     Others([Vec<Frame>; 2]),
     State([State; 2]),
     Identity([String; 2]),

@@ -1,4 +1,4 @@
-//! What a directory has to offer to be compared with a proxy in front of it.
+//! The interface of a directory in the differential tests, which compare its answers with and without the proxy.
 
 use std::path::PathBuf;
 
@@ -15,24 +15,25 @@ use crate::samba::{self, Samba};
 use crate::slapd::{self, Slapd};
 use crate::test_directory::Served;
 
-/// Together 20 MB: more than `maxBacklogBytes` and the buffers of two sockets.
+/// The number of entries with a photo. Together they have 20 MB, which is more than `maxBacklogBytes` and the buffers
+/// of two sockets.
 const PHOTOS: usize = 40;
 const PHOTO_BYTES: usize = 500_000;
 
-/// A directory under comparison.
+/// A directory whose answers are compared with and without the proxy.
 pub trait Directory: Served {
     fn kind(&self) -> Kind;
     /// The LDAPS endpoint that the proxy connects to.
     fn upstream(&self) -> Endpoint {
         self.ldaps()
     }
-    /// The account `name` with the first of the [`PASSWORDS`], which failed binds do not lock.
+    /// Returns the account `name`, which has the first of the [`PASSWORDS`]. Failed binds do not lock this account.
     fn account(&self, name: &str) -> Account;
     /// Gives an account the first of the [`PASSWORDS`] again.
     fn reset_password(&self, account: &Account);
     /// Adds the entries below [`Kind::list`] and [`Kind::photos`].
     fn fill(&self);
-    /// The log that names the connection of each search.
+    /// The directory's log file, which names the connection of each search.
     fn log_file(&self) -> Option<PathBuf>;
 }
 
@@ -58,10 +59,10 @@ macro_rules! restartable {
 
 restartable!(Slapd, DirectoryServer389, Samba);
 
-/// The directory of a comparison.
+/// The directory server that a differential test uses.
 pub enum Server<'a> {
     Own(&'a mut dyn Restartable),
-    /// Other tests use it too, so the restarts in scripts are skipped.
+    /// Other tests use this directory too, so the test scripts do not restart it.
     Shared(&'a dyn Directory),
 }
 
@@ -213,7 +214,7 @@ impl Directory for ActiveDirectory {
     }
 }
 
-/// `rights` are the attributes that let everybody read below an entry.
+/// Adds the entries that the test scripts search. `rights` are the attributes that let everybody read below an entry.
 fn fill(mut admin: Connection, kind: Kind, rights: &[(&str, &[&[u8]])]) {
     let class: (&str, &[&[u8]]) = ("objectClass", &[b"organizationalUnit"]);
     for unit in [kind.list(), kind.photos()] {

@@ -1,4 +1,4 @@
-//! Plays a script directly and through a proxy that is started for it.
+//! Runs a test script twice: directly against the directory, and through a proxy that is started for the script.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -16,7 +16,7 @@ use super::wire::Accounts;
 use crate::proxy::{Configuration, Proxy};
 use crate::wait::{self, PATIENCE, Stopwatch};
 
-/// Covers the suffixes of all directories.
+/// Search cache rules that cover the suffixes of all test directories.
 const EVERY_SEARCH: &str = "rules: [{name: a, base: dc=org}, {name: b, base: dc=test}, {name: c, base: dc=example}]";
 /// The prefixes of the account names that are used directly, and through the proxy.
 const STEMS: [&str; 2] = ["side-d", "side-p"];
@@ -33,12 +33,12 @@ pub struct Fixture<'a> {
 pub struct Tally {
     pub cached_searches: f64,
     pub restarts: usize,
-    /// Searches that could leave state at the directory, and whose connection was closed in the end.
+    /// The number of searches that could leave state at the directory, and whose connection was closed in the end.
     pub leftovers_gone: usize,
     pub allowed_differences: BTreeMap<&'static str, usize>,
 }
 
-/// The first difference that is not allowed.
+/// The first difference between the directory and the proxy that is not an allowed exception.
 #[derive(Debug)]
 pub struct Failure {
     pub round: usize,
@@ -57,7 +57,7 @@ impl<'a> Fixture<'a> {
         self.server.directory().log_file().is_some()
     }
 
-    /// Plays up to the first difference that is not allowed.
+    /// Runs a test script with and without the proxy, up to the first difference that is not an allowed exception.
     pub fn play(&mut self, script: &Script, tally: &mut Tally) -> Result<(), Failure> {
         self.scripts += 1;
         let directory = self.server.directory();
@@ -129,7 +129,8 @@ impl<'a> Fixture<'a> {
         ]
     }
 
-    /// Compares the outcomes of a round. After a difference that is allowed, the client connects anew on both sides.
+    /// Compares the outcomes of one step of all clients, with and without the proxy. After an allowed difference, that
+    /// client reconnects both to the directory and to the proxy.
     fn judge(
         &self,
         script: &Script,
@@ -153,7 +154,8 @@ impl<'a> Fixture<'a> {
             let Some(reason) = reason else { continue };
             *tally.allowed_differences.entry(reason).or_default() += 1;
             if step.changes_password() {
-                // The accounts of the two sides may have different passwords now.
+                // The account that is used directly and the one used through the proxy may have different passwords
+                // now.
                 return Ok(ControlFlow::Break(()));
             }
             clients.iter_mut().for_each(|side| side[client].start_over());
@@ -175,7 +177,7 @@ fn start_proxy(directory: &dyn Directory, script: &Script) -> Proxy {
     if script.caches { configuration.section("searchCache", EVERY_SEARCH) } else { configuration }.start()
 }
 
-/// Returns how much the proxy's counters have grown beyond `totals`, and updates those.
+/// Returns how much the proxy's counters of connection sharing limits have grown beyond `totals`, and updates `totals`.
 fn limits_since(totals: &mut SharingLimits, proxy: &Proxy) -> SharingLimits {
     let growth = |total: &mut f64, name| {
         let now = proxy.metric(name, &[]);
@@ -187,8 +189,8 @@ fn limits_since(totals: &mut SharingLimits, proxy: &Proxy) -> SharingLimits {
     }
 }
 
-/// Returns one more client for each identity, so that the independent clients (loners) share a connection from their
-/// first request on.
+/// Returns one extra client for each identity, so that the script's independent clients share an upstream connection
+/// from their first request on.
 fn bystanders(script: &Script, side: &Side) -> Vec<Client> {
     let logins = (0..USERS).map(|user| Request::Bind(Login { user, password: 0 }));
     let bystander = |request| {
@@ -199,7 +201,7 @@ fn bystanders(script: &Script, side: &Side) -> Vec<Client> {
     logins.chain([Request::RootDse]).filter(|_| script.sharing.is_on()).map(bystander).collect()
 }
 
-/// Plays one step at every client of both sides, all at the same time.
+/// Runs one step at every client, both direct and proxied, all at the same time.
 fn play_steps(clients: &mut [Vec<Client>; 2], steps: &[Step]) -> [Vec<Outcome>; 2] {
     std::thread::scope(|scope| {
         let playing = clients.each_mut().map(|side| {
@@ -210,7 +212,8 @@ fn play_steps(clients: &mut [Vec<Client>; 2], steps: &[Step]) -> [Vec<Outcome>; 
     })
 }
 
-/// Waits until no connection is open that carried a search with one of `marks`, and returns the number of searches.
+/// Waits until every connection is closed that carried a search with one of the `marks` in its filter. Returns the
+/// number of those searches.
 fn wait_for_release(log: &mut Log, marks: &[String]) -> Result<usize, String> {
     let watch = Stopwatch::start();
     loop {

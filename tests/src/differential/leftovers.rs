@@ -23,12 +23,12 @@ pub struct Log {
     looked_at: u64,
 }
 
-/// A marked search that reached the directory.
+/// A search that reached the directory, and was found in its log by a unique text in the filter.
 #[derive(Debug)]
 pub struct Leftover {
-    /// Its line in the log.
+    /// The search's line in the directory's log.
     pub line: String,
-    /// Whether its connection is still open.
+    /// Whether the search's connection is still open.
     pub is_held: bool,
 }
 
@@ -75,7 +75,7 @@ impl Log {
     /// Returns the lines, each with its offset in the file.
     fn read(&self) -> Vec<(u64, String)> {
         let mut file = File::open(&self.file).expect("open the log");
-        // 389 DS begins a new file after 100 MB.
+        // 389 DS begins a new log file after 100 MB.
         let mut place = if length(&self.file) < self.start { 0 } else { self.start };
         file.seek(SeekFrom::Start(place)).expect("seek in the log");
         let mut lines = Vec::new();

@@ -3,7 +3,7 @@
 //! identities and disconnections must be the same, so the directory itself is the oracle. In the end, it must hold no
 //! state for clients that have left.
 //!
-//! Each side has accounts of its own, so that a password changed on one does not change the other.
+//! Direct and proxied clients have separate accounts, so that a password change by one kind does not affect the other.
 
 pub mod allowed;
 pub mod client;
@@ -54,9 +54,10 @@ pub fn is_asked_for() -> bool {
     Wishes::from_environment() != Wishes::default()
 }
 
-/// Compares for the minutes or the steps that are asked for, or runs the one seed, or else the usual scripts.
+/// Compares the answers with and without the proxy. It runs for the requested minutes or steps, or runs the requested
+/// seed, or else the default scripts.
 ///
-/// Panics with the shortest script that was found to make a difference.
+/// Panics with the shortest script found for which the proxy and the directory behave differently.
 pub fn compare(server: Server<'_>) {
     let wishes = Wishes::from_environment();
     let kind = server.directory().kind();
@@ -64,7 +65,7 @@ pub fn compare(server: Server<'_>) {
     let watch = Stopwatch::start();
     let (mut tally, mut steps) = (Tally::default(), 0);
     for (scripts, seed) in (1..).zip(wishes.seed.unwrap_or(1)..) {
-        // The test runner shows this if the test fails. If a script crashes the server, it is the only clue.
+        // The test runner shows the seed if the test fails. If a script crashes the server, the seed is the only clue.
         println!("seed {seed}");
         let script = Script::draw(kind, seed, wishes.sharing);
         if let Err(failure) = fixture.play(&script, &mut tally) {

@@ -1,19 +1,19 @@
-//! Everything that a client sees of a step.
+//! Everything that a client sees during one step of a test script.
 
 use std::io::ErrorKind;
 
 use super::wire::{Answered, Sent};
 use crate::ldap::{Connection, Frame};
 
-/// Longer messages are photos, which are not searched for account names.
+/// Only messages up to this size are searched for account names. Longer ones contain photos.
 const NAMED_BYTES: usize = 1 << 16;
 
-/// Everything that was seen of a step.
+/// Everything that a client saw during one step of a test script.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
     /// The requests, each with its answers.
     pub answers: Vec<Answer>,
-    /// Messages that answer none of them.
+    /// Messages that answer none of the step's requests.
     pub others: Vec<Frame>,
     pub state: State,
     /// The identity that the directory gives for the client; none when the connection has ended.
@@ -30,7 +30,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// Whether nothing more will come.
+    /// Whether all answers to the request have arrived.
     pub fn is_complete(&self) -> bool {
         self.frames.last().is_some_and(Frame::is_final)
     }
@@ -57,7 +57,7 @@ impl Outcome {
         Self { state: State::Closed, ..Self::default() }
     }
 
-    /// The same with every `from` replaced by `to`.
+    /// Returns this outcome with every `from` replaced by `to`.
     pub fn replacing(self, from: &str, to: &str) -> Self {
         let one = |frame: Frame| if frame.octets.len() > NAMED_BYTES { frame } else { frame.replacing(from, to) };
         let replaced = |frames: Vec<Frame>| frames.into_iter().map(one).collect();
@@ -88,7 +88,7 @@ impl Outcome {
         self.answers.iter().all(|answer| answer.sent.answered != Answered::Always || answer.is_complete())
     }
 
-    /// Reads messages until `done`, which is asked before each.
+    /// Reads messages until `done` returns true. It is called before each message.
     pub fn receive(&mut self, connection: &mut Connection, done: impl Fn(&Self) -> bool) -> State {
         while !done(self) {
             match connection.try_frame() {

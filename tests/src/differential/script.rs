@@ -12,15 +12,15 @@ use proptest::{collection, prop_oneof};
 use super::step::{self, Kind, Request, Step};
 use super::work::{self, Then, Work};
 
-/// Clients that act independently, and may take any step. They come first in a round.
+/// The number of clients that act independently, and may take any step. They come first in the list of clients.
 pub const LONERS: usize = 4;
-/// Clients that log in as [`step::Login::POOL`] whenever they connect. They are more than the default of
+/// The number of pooled clients, which log in as [`step::Login::POOL`] whenever they connect. It exceeds the default of
 /// `sharing.connections`.
 pub const POOL: usize = 10;
 const ROUNDS: usize = 30;
-/// Longer than the default of `sharing.afterMilliseconds`.
+/// An idle time that is longer than the default of `sharing.afterMilliseconds`.
 const SHORT_REST: Duration = Duration::from_millis(600);
-/// So long that the proxy no longer assumes that its idle connections are alive.
+/// An idle time so long that the proxy no longer assumes that its idle connections are alive.
 const LONG_REST: Duration = Duration::from_millis(2200);
 
 /// The proxy's `upstreamPolicy.sharing`.
@@ -36,7 +36,7 @@ pub enum Sharing {
 impl Sharing {
     pub const ALL: [Self; 4] = [Self::Default, Self::Low, Self::SameCredentials, Self::Off];
 
-    /// Its name in `make differential SHARING=`.
+    /// The name of this sharing mode in `make differential SHARING=`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Default => "default",
@@ -52,7 +52,7 @@ impl Sharing {
     }
 
     fn of(seed: u64) -> Self {
-        // The modulus is odd, so that each mode occurs with and without the search cache.
+        // The modulus is odd, so that each connection sharing mode occurs with and without the search cache.
         match seed % 9 {
             1 | 4 | 6 | 0 => Self::Default,
             2 | 3 | 8 => Self::Low,
@@ -77,11 +77,11 @@ pub struct Script {
     /// Whether all connections use LDAPS, including the proxy's connections to the directory.
     pub secure: bool,
     pub sharing: Sharing,
-    /// Whether clients share as few connections as possible, right after their login.
+    /// Whether the proxy makes clients share as few upstream connections as possible, starting right after their login.
     pub tight: bool,
     /// Whether the answers to searches are cached.
     pub caches: bool,
-    /// The proxy's threads.
+    /// The number of the proxy's worker threads.
     pub workers: usize,
     pub rounds: Vec<Round>,
 }
@@ -115,8 +115,9 @@ impl Script {
         }
     }
 
-    /// On a shared connection, an unfinished paged search makes the next one wait for 30 s. So either one client pages,
-    /// or each client disconnects if it does not finish its search.
+    /// Adjusts the script so that no paged search has to wait. On a shared upstream connection, an unfinished paged
+    /// search delays the next one for 30 s. So either only one client pages, or each client disconnects if it does not
+    /// finish its search.
     fn keep_no_pager_waiting(&mut self, one_pager: bool) {
         for (client, step) in self.each_step() {
             let Step::Work(works, then) = step else { continue };
@@ -197,12 +198,13 @@ fn round(kind: Kind) -> impl Strategy<Value = Round> {
     };
     prop_oneof![
         320 => all.prop_map(|(loners, pool)| Round::Steps([loners, pool].concat())),
-        // The other clients are idle meanwhile, so that whether a password is right never depends on timing.
+        // The other clients are idle during a password change, so that whether a password is correct never depends on
+        // timing.
         40 => (0..LONERS, step::change()).prop_map(move |(client, change)| only(client..client + 1, Step::Ask(change))),
         40 => work::light().prop_map(move |works| only(LONERS..LONERS + POOL, Step::Work(works, Then::Stays))),
         6 => Just(Round::Rest(SHORT_REST)),
         2 => Just(Round::Rest(LONG_REST)),
-        // slapd starts in a moment, the others in seconds.
+        // Restart slapd more often: it starts in a moment, while the other directories take seconds.
         if kind == Kind::OpenLdap { 10 } else { 2 } => Just(Round::Restart),
     ]
 }

@@ -15,7 +15,7 @@ pub const VIEW_RESPONSE: &str = "2.16.840.1.113730.3.4.10";
 /// The maximum number of virtual list views and sorted paged searches that a client opens on one connection. slapd has
 /// room for five, but the proxy differs on purpose in how many of them remain after a failed bind.
 const MAX_SORTED: usize = 3;
-/// Samba takes 256,000 bytes from an anonymous client, slapd 262,143.
+/// The request size limit for anonymous clients. Samba accepts 256,000 bytes from them, and slapd 262,143.
 const ANONYMOUS_REQUEST_BYTES: usize = 240_000;
 
 /// An operation and its controls.
@@ -29,7 +29,7 @@ pub struct Searches {
     /// the directory's log.
     stem: String,
     marks: u32,
-    /// The marks of the searches for which the directory may still hold state.
+    /// The unique filter texts of the searches for which the directory may still hold state.
     left: Vec<String>,
     connection: OnConnection,
 }
@@ -37,7 +37,7 @@ pub struct Searches {
 #[derive(Debug, Default)]
 struct OnConnection {
     paged: [Option<Paged>; PAGED_SEARCHES],
-    /// The mark and the context of the last view.
+    /// The unique filter text and the context ID of the last virtual list view search.
     view: Option<(String, Vec<u8>)>,
     sorted: usize,
     has_paged: bool,
@@ -186,7 +186,7 @@ impl Searches {
     }
 }
 
-/// Splits the value of a response to paging or to a view into its numbers and its cookie.
+/// Splits the value of a paged results or virtual list view response control into its numbers and its cookie.
 pub fn split_cookie(value: &[u8]) -> (Vec<&[u8]>, &[u8]) {
     let fields = element::take(&mut &*value).map_or(value, |sequence| sequence.body);
     let (cookie, numbers): (Vec<_>, Vec<_>) =

@@ -8,7 +8,7 @@ use super::work::{self, Then, Work};
 
 /// Accounts whose passwords are tried and changed.
 pub const USERS: usize = 2;
-/// The users' accounts plus the account of the pool.
+/// The number of accounts: those of the users, plus the one that the pooled clients use.
 pub const ACCOUNTS: usize = USERS + 1;
 /// The passwords that an account may have. Each account starts with the first.
 pub const PASSWORDS: [&str; 3] = ["one", "two", "three"];
@@ -20,7 +20,7 @@ pub enum Kind {
     DirectoryServer389,
     /// Samba as a domain controller.
     Samba,
-    /// [`crate::active_directory`].
+    /// The imitation of Active Directory in [`crate::active_directory`].
     ActiveDirectory,
 }
 
@@ -53,12 +53,12 @@ impl Kind {
         }
     }
 
-    /// The entry above those that are sorted and paged.
+    /// The parent of the entries that sorted and paged searches list.
     pub fn list(self) -> String {
         format!("ou=list,{}", self.suffix())
     }
 
-    /// The entry above those with large photos.
+    /// The parent of the entries with large photos.
     pub fn photos(self) -> String {
         format!("ou=photos,{}", self.suffix())
     }
@@ -108,7 +108,7 @@ pub enum Request {
     Plain(Login),
     /// The first message of a SASL mechanism, without credentials.
     SaslStart(&'static str),
-    /// A message of a SASL mechanism that it cannot understand.
+    /// A SASL bind with credentials that its mechanism cannot parse.
     SaslGarbage(&'static str),
     Packages,
     Negotiate,
@@ -125,13 +125,13 @@ pub enum Request {
 /// The old password and the new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Which of the [`PASSWORDS`] the client sends as the old one.
+    /// Which of the [`PASSWORDS`] the client sends as its old password.
     pub from: usize,
     pub to: usize,
 }
 
 impl Request {
-    /// Whether it is a BindRequest, of whatever choice.
+    /// Whether the request is a BindRequest, with any kind of authentication.
     pub fn is_bind(self) -> bool {
         match self {
             Self::Bind(_)
@@ -172,7 +172,7 @@ impl Request {
 /// What one client does. After each step, the test asks the server for the client's identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing. The identity is checked all the same, because other clients must not change it.
+    /// The client sends nothing. Its identity is still checked, because other clients must not change it.
     Idle,
     /// Requests, each after the answer to the one before.
     Ask(Vec<Request>),
@@ -186,7 +186,7 @@ pub enum Step {
     Unbind,
     /// Closes the connection without an unbind.
     HangUp,
-    /// Nothing, while the directory is down.
+    /// The client sends nothing, while the directory is down.
     Outage,
 }
 

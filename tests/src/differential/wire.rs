@@ -1,4 +1,4 @@
-//! Encodes steps as requests, and says which of them must be answered.
+//! Encodes the steps of a test script as LDAP requests, and says which requests must be answered.
 
 use bindproxy::codec::op;
 
@@ -21,7 +21,8 @@ pub type Accounts = [Account; ACCOUNTS];
 /// A request with its message ID.
 #[derive(Clone, Debug)]
 pub struct Sent {
-    /// The request of the script. `None` for work, and for requests that the test itself adds.
+    /// The script's request that was encoded. `None` for the searches and large requests of `Work`, and for requests
+    /// that the test itself adds.
     pub request: Option<Request>,
     pub tag: u8,
     pub id: u32,
@@ -187,7 +188,7 @@ pub fn identity(answer: &[Frame], accounts: &Accounts) -> String {
     }
 }
 
-/// S-1-5-7.
+/// The SID S-1-5-7 (anonymous logon).
 const ANONYMOUS_SID: [u8; 12] = [1, 1, 0, 0, 0, 0, 0, 5, 7, 0, 0, 0];
 
 /// The value of the first RDN.

@@ -1,11 +1,11 @@
-//! What applications do between their logins: lists, pages, views, large answers and large requests. Does no I/O: the
-//! work is encoded in [`super::searches`].
+//! What applications do between their logins: listings, paged searches, virtual list views, large answers and large
+//! requests. Does no I/O: the requests are encoded in [`super::searches`].
 
 use proptest::prelude::{Just, Strategy, any};
 use proptest::prop_oneof;
 use proptest::sample::select;
 
-/// Entries in the list that is sorted and paged.
+/// The number of entries that the sorted and paged searches list.
 pub const LISTED: u8 = 12;
 /// Paged searches that a client can have unfinished at the same time.
 pub const PAGED_SEARCHES: usize = 2;
@@ -19,7 +19,7 @@ pub enum Work {
     },
     /// A new virtual list view, around this position.
     View(u8),
-    /// Another position in the last view.
+    /// Moves the last virtual list view to another position.
     Scroll(u8),
     /// Starts one of the [`PAGED_SEARCHES`]. An earlier search with the same number stays unfinished.
     FirstPage {
@@ -31,7 +31,7 @@ pub enum Work {
     RemainingPages(usize),
     /// A page of size 0, which ends a paged search.
     NoMorePages(usize),
-    /// The list, with a control that no server knows.
+    /// A search that lists the test entries, with a control that no server knows.
     UnknownControl {
         critical: bool,
     },
@@ -46,13 +46,13 @@ pub enum Work {
 pub enum Reader {
     Fast,
     Slow,
-    /// Reads nothing for longer than a shared connection waits.
+    /// The client reads nothing for longer than the proxy waits for a client on a shared upstream connection.
     Stalling,
     /// Hangs up after the first entry.
     Leaving,
 }
 
-/// What a client does after its work.
+/// What a client does after it has sent its searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Then {
     Stays,
@@ -61,7 +61,7 @@ pub enum Then {
 }
 
 impl Work {
-    /// Whether a directory may tie this work to the connection, other than by paging.
+    /// Whether a directory may keep state for this request on its connection, other than for plain paging.
     pub fn needs_own_connection(self) -> bool {
         match self {
             Self::Sorted { .. } | Self::View(_) | Self::Scroll(_) | Self::UnknownControl { .. } => true,
@@ -84,7 +84,7 @@ pub fn leave_pages(works: &[Work]) -> bool {
     })
 }
 
-/// Work that is cheap enough for a whole pool at once.
+/// Generates requests that are cheap enough for all pooled clients to send at once.
 pub fn light() -> impl Strategy<Value = Vec<Work>> {
     use Work::{NextPage, NoMorePages, RemainingPages};
     let position = || 1..=LISTED;

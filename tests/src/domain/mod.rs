@@ -1,8 +1,9 @@
 //! A scripted domain of three controllers that count failures as those of Windows do.
 //!
-//! A real Samba has the entries and the sum of all failures, and it locks accounts. The controller that is the PDC
-//! emulator shows that sum. `badPwdCount` and `badPasswordTime` are not replicated, so each of the other two shows only
-//! the failures that it has seen itself. A login clears those of its own controller and of the PDC emulator.
+//! A real Samba holds the entries and the sum of all failed binds, and it locks accounts. The controller that is the
+//! PDC emulator shows that sum. `badPwdCount` and `badPasswordTime` are not replicated, so each of the other two
+//! controllers shows only the failures that it has seen itself. A login clears the failures at its own controller and
+//! at the PDC emulator.
 
 mod windows;
 
@@ -34,12 +35,12 @@ pub struct Domain {
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// For each DN in lower case, what each controller has counted while it was not the PDC emulator.
+    /// For each DN in lower case, the failed binds that each controller has counted while it was not the PDC emulator.
     counters: Mutex<BTreeMap<String, [Counter; 3]>>,
     /// For each bind name, how many passwords each controller has got.
     binds: Mutex<BTreeMap<String, [usize; 3]>>,
     pdc_emulator: AtomicUsize,
-    /// `None` if the controllers say that they are Samba, and answer as it does.
+    /// The imitated Windows behavior. `None` if the controllers identify themselves as Samba, and answer as Samba does.
     windows: Mutex<Option<Windows>>,
 }
 
@@ -60,7 +61,8 @@ impl Domain {
         domain
     }
 
-    /// No controller answers until the result is dropped.
+    /// Returns the settings of the imitated Windows behavior, under a lock. No controller answers until the guard is
+    /// dropped.
     pub fn windows(&self) -> MappedMutexGuard<'_, Windows> {
         MutexGuard::map(self.shared.windows.lock(), |windows| windows.as_mut().expect("a domain of Windows"))
     }
@@ -161,7 +163,8 @@ impl Controller {
             let window = Entry::read(&mut admin, &policy, &[attribute]).expect("the policy").number(attribute);
             let mut counters = self.shared.counters.lock();
             let counter = &mut counters.entry(dn).or_default()[self.place];
-            // Times in a policy are negative.
+            // Active Directory stores the durations of a policy as negative numbers, so subtracting `window` adds its
+            // length.
             let counting = if counter.last.saturating_sub(window) >= last { counter.failures } else { 0 };
             *counter = Counter { failures: counting + 1, last };
         }

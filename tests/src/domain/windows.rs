@@ -1,4 +1,5 @@
-//! What a domain controller of Windows answers, and Samba does not. The texts are those that its users have reported.
+//! Imitates the answers in which a Windows domain controller differs from Samba. The message texts are those that
+//! Windows users have reported.
 
 use std::collections::BTreeMap;
 
@@ -19,11 +20,12 @@ const READ_ONLY: &str = "1.2.840.113556.1.4.1920";
 /// How all controllers behave. A test may change it at any time.
 #[derive(Debug, Default)]
 pub struct Windows {
-    /// The accounts of a trusted domain log in as `PARTNER\name`.
+    /// Whether there is a trusted domain, whose accounts log in as `PARTNER\name`.
     pub has_trust: bool,
     /// The failures that the trusted domain has counted, by bind name.
     pub trusted_failures: BTreeMap<String, usize>,
-    /// The sub-code with which a bind name is refused whatever its password is, as `52f` in Protected Users.
+    /// The error sub-code with which each of these bind names is rejected, whatever the password. An example is `52f`
+    /// for Protected Users.
     pub restricted: BTreeMap<String, &'static str>,
     /// Searches at and below this DN get result 1, which here does not mean that the entry is missing.
     pub broken_base: Option<String>,
@@ -34,7 +36,7 @@ pub struct Windows {
 }
 
 impl Windows {
-    /// Returns the answer to a request that Samba must not see.
+    /// Returns the imitated Windows answer, if the request must not be forwarded to Samba.
     pub(super) fn answer(&mut self, request: &Request) -> Option<Vec<u8>> {
         let result = |tag, code: u32, text: &str| {
             let code = ber::integer(element::ENUMERATED, code.try_into().expect("a result code"));
@@ -74,7 +76,8 @@ impl Windows {
         }
     }
 
-    /// Returns `None` for a name that Samba checks, and otherwise the sub-code of a refusal.
+    /// Returns `None` for a name whose password Samba checks. Otherwise returns success, or the error sub-code of the
+    /// rejection.
     fn log_in(&mut self, (name, password): (String, String)) -> Option<Result<(), &'static str>> {
         if !(self.has_trust && name.starts_with("PARTNER\\")) {
             return self.restricted.get(&name).copied().map(Err);

@@ -1,5 +1,5 @@
-//! A scripted FreeIPA, because Debian has no server: a real 389 DS with FreeIPA's tree and attributes, and a program
-//! before it that does what FreeIPA's plugins do.
+//! A scripted FreeIPA, because Debian has no server: a real 389 DS with FreeIPA's tree and attributes, and a small
+//! proxy in front of it that does what FreeIPA's plugins do.
 
 mod grace;
 mod plugins;
@@ -21,7 +21,7 @@ pub const COMPAT_USERS: &str = "cn=users,cn=compat,dc=example,dc=org";
 pub const SYSTEM_ACCOUNTS: &str = "cn=sysaccounts,cn=etc,dc=example,dc=org";
 /// The parent entry of the password policies.
 pub const REALM: &str = "cn=EXAMPLE.ORG,cn=kerberos,dc=example,dc=org";
-/// As after an installation: 6 failures, within 60 s, lock for 600 s.
+/// The default policy, as after an installation: 6 failures within 60 s lock an account for 600 s.
 pub const GLOBAL_POLICY: &str = "cn=global_policy,cn=EXAMPLE.ORG,cn=kerberos,dc=example,dc=org";
 pub const CONFIGURATION: &str = "cn=ipaConfig,cn=etc,dc=example,dc=org";
 
@@ -149,7 +149,8 @@ fn install(server: &DirectoryServer389) {
     add_policy(&mut admin, "global_policy", [6, 60, 600]);
     let own = r#"(targetattr="userPassword")(version 3.0; acl "own"; allow (write) userdn="ldap:///self";)"#;
     server.modify(SUFFIX, &[(Change::Add, "aci", &[reading(PUBLIC, "all").as_bytes(), own.as_bytes()])]);
-    // The entries of the compat tree are made up by a plugin, and have no such attribute.
+    // Make `nsUniqueId` readable only for the real user entries. A plugin generates the entries of the compat tree, and
+    // they lack that attribute.
     server.modify(USERS, &[(Change::Add, "aci", &[reading("nsUniqueId", "all").as_bytes()])]);
 }
 
@@ -173,7 +174,8 @@ fn add_policy(admin: &mut Connection, name: &str, values: [u64; 3]) -> String {
     dn
 }
 
-/// The names are FreeIPA's; the object identifiers are from the arc for examples.
+/// Adds FreeIPA's attributes and object classes to the schema. The names are FreeIPA's; the OIDs are from the arc for
+/// examples.
 fn extend_schema(server: &DirectoryServer389) {
     const TIME: &str =
         "EQUALITY generalizedTimeMatch ORDERING generalizedTimeOrderingMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.24";
@@ -201,7 +203,7 @@ fn extend_schema(server: &DirectoryServer389) {
     ];
     let (mut types, mut definitions) = (Vec::new(), Vec::new());
     for (class, kind, attributes) in classes {
-        // 389 DS already defines that attribute.
+        // 389 DS already defines `passwordGraceLimit`.
         for (name, syntax) in attributes.iter().filter(|(name, _)| *name != "passwordGraceLimit") {
             types.push(format!("( 2.999.1.{} NAME '{name}' {syntax} )", types.len()));
         }

@@ -31,7 +31,7 @@ pub(super) struct Plugins(Mutex<Books>);
 struct Books {
     admin: Connection,
     failures: usize,
-    /// Failures that were answered and are not counted yet.
+    /// Failed binds that were answered, but are not in the account's failure count yet.
     late: Vec<(String, Stopwatch)>,
 }
 
@@ -85,7 +85,8 @@ impl Script for Plugins {
         if let Some((name, password)) = request.login() {
             return self.bind(request, &name, &password, server);
         }
-        // A write, such as an unlock, comes after the failures that were answered before it.
+        // A write, such as an unlock, must be applied after the failed binds that were answered before it have been
+        // counted.
         if matches!(request.op(), op::MODIFY_REQUEST | op::EXTENDED_REQUEST) && !self.0.lock().late.is_empty() {
             thread::sleep(MOMENT);
             self.0.lock().catch_up(None);
@@ -166,7 +167,7 @@ impl Account {
         Some(Self { entry, policy, is_exempt: switches.iter().any(|switch| switch == b"KDC:Disable Lockout") })
     }
 
-    /// Returns the text with which every password is refused.
+    /// Returns the diagnostic message if this account's binds are rejected whatever the password.
     pub(super) fn refusal(&self) -> Option<&'static str> {
         let was_unlocked = self.last_failure() <= self.entry.text("krbLastAdminUnlock");
         if self.is_exempt || was_unlocked || self.threshold() == 0 || !self.is_within_lock() {

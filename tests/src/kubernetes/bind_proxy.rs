@@ -17,7 +17,7 @@ use super::namespace::Namespace;
 use super::pods::Pod;
 
 /// The timeout for a start, a rollout of a few pods, or the change of a condition. It only ends waits that would never
-/// finish; the real times are recorded as figures.
+/// finish; the actual durations are recorded as measurements.
 pub const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A BindProxy on the cluster.
@@ -39,7 +39,7 @@ impl<'n> Proxies<'n> {
         self.namespace
     }
 
-    /// The object as it is now.
+    /// Returns the current BindProxy object from the API server.
     pub fn get(&self) -> BindProxy {
         self.namespace.get(&self.name).unwrap_or_else(|| panic!("there is no BindProxy {}", self.name))
     }
@@ -59,20 +59,20 @@ impl<'n> Proxies<'n> {
         patched.unwrap_or_else(|error| panic!("patch {} with\n{yaml}\n{error}", self.name));
     }
 
-    /// `kubectl scale`, as a person does it.
+    /// Runs `kubectl scale` on the BindProxy, as an administrator would.
     pub fn scale(&self, replicas: u32) {
         let answer = self.namespace.kubectl(&["scale", "bindproxy", &self.name, &format!("--replicas={replicas}")]);
         assert!(answer.done, "kubectl scale: {}", answer.errors);
     }
 
-    /// `kubectl delete`, without waiting for the objects that it owns.
+    /// Runs `kubectl delete` on the BindProxy, without waiting for the objects that it owns.
     pub fn delete(&self) {
         let api = self.namespace.api::<BindProxy>();
         let deleted = self.namespace.cluster().ask(api.delete(&self.name, &DeleteParams::background()));
         deleted.unwrap_or_else(|error| panic!("delete {}: {error}", self.name));
     }
 
-    /// Returns the reason and the message of each of its events of the type Warning.
+    /// Returns the reason and the message of each Warning event of the BindProxy.
     pub fn warnings(&self) -> Vec<String> {
         let fields = format!("type=Warning,involvedObject.kind=BindProxy,involvedObject.name={}", self.name);
         let columns = "jsonpath={range .items[*]}{.reason}: {.message}{\"\\n\"}{end}";
@@ -80,7 +80,7 @@ impl<'n> Proxies<'n> {
         lines.lines().map(str::to_owned).collect()
     }
 
-    /// Waits until `Ready` is True for the spec as it is now, and as many pods as it asks for are there and ready.
+    /// Waits until `Ready` is True for the current spec, and the requested number of pods exist and are ready.
     pub fn ready(&self) -> &Self {
         let watch = Stopwatch::start();
         let mut seen = String::new();
@@ -100,13 +100,14 @@ impl<'n> Proxies<'n> {
         self
     }
 
-    /// Waits until a condition has this status: `condition("ConfigApplied", "False")`. It must be about the spec as it
-    /// is now. Returns it, for its reason and message.
+    /// Waits until a condition of the BindProxy has this status for the current spec: `condition("ConfigApplied",
+    /// "False")`. Returns the condition, for its reason and message.
     pub fn condition(&self, kind: &str, status: &str) -> Condition {
         self.condition_within(kind, status, None, PATIENCE)
     }
 
-    /// As [`Proxies::condition`], with its reason: `reason("Accepted", "False", "ConflictingOwner")`.
+    /// As [`Proxies::condition`], but the condition must have this reason too: `reason("Accepted", "False",
+    /// "ConflictingOwner")`.
     pub fn reason(&self, kind: &str, status: &str, reason: &str) -> Condition {
         self.condition_within(kind, status, Some(reason), PATIENCE)
     }
@@ -189,7 +190,8 @@ impl<'n> Proxies<'n> {
     }
 
     /// Sends a wrong password to one pod, and waits until all pods have the failure in their negative cache. Tests do
-    /// this before a storm: on a busy machine a lease can time out, and more than one bind would reach the directory.
+    /// this before a burst of concurrent binds. On a busy machine the pods can time out while agreeing which one
+    /// forwards the bind, and more than one bind would reach the directory.
     pub fn teach(&self, name: &str, stale: &str) {
         let pods = self.pods();
         let known = |pod: &Pod| pod.metric("bindproxy_cache_entries", &[]);
@@ -207,7 +209,7 @@ impl<'n> Proxies<'n> {
         }
     }
 
-    /// Waits for any other condition. On a timeout, the message shows the last status.
+    /// Waits until `condition` yields a value. On a timeout, the message shows the BindProxy's last status.
     pub fn until<T>(&self, what: &str, limit: Duration, condition: impl FnMut() -> Option<T>) -> T {
         self.wait(&format!("{}: {what}", self.name), limit, condition, || self.story())
     }

@@ -1,4 +1,5 @@
-//! The cluster: how to reach it, which images its pods run, and the operator, which is installed once for all tests.
+//! The Kubernetes cluster of the tests: how to reach it, which images its pods run, and the operator, which is
+//! installed once for all tests.
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hasher as _};
@@ -20,9 +21,9 @@ use crate::{process, scrape, wait};
 
 use super::kubectl::{kubectl, kubectl_with_input};
 
-/// Where the operator is installed, and the name of its release.
+/// The namespace in which the operator is installed.
 pub const SYSTEM: &str = "bindproxy-system";
-/// The name of the release and of the operator's Deployment.
+/// The name of the Helm release and of the operator's Deployment.
 pub const RELEASE: &str = "bindproxy-operator";
 pub const OPERATOR_PODS: &str = "app.kubernetes.io/name=bindproxy-operator";
 /// The operator polls the pods of every BindProxy at this interval. The default of a minute would only make tests wait.
@@ -30,7 +31,7 @@ pub const RESYNC_SECONDS: u32 = 5;
 /// The port for health and metrics, of proxies and of the operator.
 pub const ADMIN_PORT: u16 = 9390;
 
-/// The state of a cluster that `make cluster-up` started.
+/// The folder with the state of a cluster that `make cluster-up` started.
 const OWN: &str = "/run/bindproxy-e2e";
 
 /// Tests that leave the cluster unchanged hold this lock shared. A test that disrupts something that all others need
@@ -40,7 +41,7 @@ static COMPANY: RecursiveRwLock<()> = RecursiveRwLock::new(());
 /// While this guard is held, no test disrupts the operator, the API server, a node, or the network.
 pub struct Shared(#[expect(dead_code, reason = "held")] (RecursiveRwLockReadGuard<'static, ()>, File));
 
-/// While it is held, no other test is running.
+/// While this guard is held, no other test is running.
 pub struct Alone(#[expect(dead_code, reason = "held")] (RecursiveRwLockWriteGuard<'static, ()>, File));
 
 /// Waits until no test is [`alone`]. One thread may hold the shared lock several times.
@@ -59,7 +60,8 @@ pub fn alone() -> Alone {
     Alone((here, everywhere))
 }
 
-/// The same lock between processes, because a developer may run two of these suites against one cluster.
+/// Opens the lock file that keeps disruptive tests apart from all others across processes, because a developer may run
+/// two test suites against one cluster.
 fn company() -> File {
     lock_file("bindproxy-e2e-company")
 }
@@ -74,7 +76,7 @@ fn lock_file(name: &str) -> File {
         .unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// A cluster that answers, with the operator in it.
+/// A reachable Kubernetes cluster in which the operator is installed.
 pub struct Cluster {
     runtime: Runtime,
     client: Client,
@@ -88,8 +90,8 @@ pub fn cluster() -> &'static Cluster {
     static CLUSTER: OnceLock<Cluster> = OnceLock::new();
     CLUSTER.get_or_init(|| {
         let cluster = Cluster::connect();
-        // Take the shared lock. Otherwise this could reset the installation while a test that runs alone has changed
-        // it.
+        // Take the shared lock. Otherwise this call could reset the operator's installation while a test that runs
+        // alone has changed it.
         let _company = shared();
         let watch = Stopwatch::start();
         cluster.install(&[]);
@@ -99,7 +101,7 @@ pub fn cluster() -> &'static Cluster {
     })
 }
 
-/// Guards an installation of the operator with other values, which one test needs.
+/// A guard for an installation of the operator with other Helm values, which one test needs.
 pub struct OtherInstallation(&'static Cluster);
 
 impl Drop for OtherInstallation {
@@ -113,7 +115,8 @@ impl Cluster {
         let kubeconfig = kubeconfig().unwrap_or_else(|| {
             panic!("no cluster: set KUBECONFIG, or run `make cluster-up` (tests/cluster/README.md)")
         });
-        // Of the library's own client only; what it installs last for the whole process is not needed by anybody else.
+        // This runtime serves only the Kubernetes client. Nothing else needs what that library installs for the whole
+        // process.
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -202,8 +205,8 @@ impl Cluster {
         let mut all: Vec<String> = ["upgrade", "--install", RELEASE].iter().map(|&word| word.to_owned()).collect();
         all.push(chart.display().to_string());
         all.extend(["--namespace", SYSTEM, "--create-namespace", "--wait", "--timeout", "180s"].map(str::to_owned));
-        // The CRD may exist already, from the API server's suite or by hand. And the release may come from Helm 3,
-        // which applies objects in another way.
+        // Make Helm take over existing objects. The CRD may already have been installed by the API server's test suite
+        // or by hand. And the release may come from Helm 3, which applies objects in another way.
         all.extend(["--take-ownership", "--server-side=true", "--force-conflicts"].map(str::to_owned));
         all.extend(self.values());
         all.extend(arguments.iter().map(|&word| word.to_owned()));
@@ -236,14 +239,14 @@ impl Cluster {
         format!("h{:016x}", hasher.finish())
     }
 
-    /// The values of this suite, as arguments for Helm.
+    /// The chart values that this test suite uses, as arguments for Helm.
     pub fn values(&self) -> Vec<String> {
         let texts = [
             ("image.repository", format!("{}/bindproxy-operator", image_registry())),
             ("image.tag", image_tag()),
             ("proxyImage.repository", format!("{}/bindproxy", image_registry())),
             ("proxyImage.tag", image_tag()),
-            // The annotation replaces the pods when a new build has the same image name.
+            // This annotation changes with each build, so the pods are replaced even if the image name stays the same.
             ("podAnnotations.image", self.image_identity()),
         ];
         let mut arguments = vec!["--set".to_owned(), format!("operator.resyncSeconds={RESYNC_SECONDS}")];
@@ -295,7 +298,7 @@ impl Cluster {
             "this machine does not reach the pod {pod}: the suite needs routes between this machine and pods and \
              Services, both ways (tests/cluster/README.md, \"With a cluster of your own\")"
         );
-        // The address is found through the operator's pod, and cached for tests that uninstall the operator.
+        // This machine's address is found through the operator's pod, and cached for tests that uninstall the operator.
         let host = self.host_address();
         if self.own.is_some() {
             return;

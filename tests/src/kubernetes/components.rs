@@ -11,7 +11,7 @@ use super::kubectl::kubectl;
 
 pub const CONTROL_PLANE: &str = "n1";
 
-/// A component that is not running. It is started again when this is dropped, also by a test that fails.
+/// A stopped Kubernetes component. It is started again when this value is dropped, even if the test fails.
 #[derive(Debug)]
 pub struct Stopped {
     node: String,
@@ -36,7 +36,7 @@ impl Drop for Stopped {
         run(&["start", &self.node, &self.component]);
         let ready = || kubectl(&["get", "--raw", "/readyz"]).done;
         if std::thread::panicking() {
-            // A second panic would hide the first.
+            // The test is already panicking, and a second panic would hide the first.
             return;
         }
         wait::until_true("the API server", Duration::from_secs(60), ready);

@@ -29,8 +29,8 @@ const OURS: &str = "bindproxy.io/e2e=definitions";
 #[derive(Debug)]
 pub struct Definitions(());
 
-/// Whether the cluster has one of these CRDs that no test created. It is left in place, so a test must not expect it to
-/// be missing.
+/// Whether the cluster has one of the third-party CRDs although no test created it. That CRD is left in place, so a
+/// test must not expect it to be missing.
 pub fn any_foreign() -> bool {
     DEFINITIONS.iter().any(|(name, _)| is_foreign(name))
 }
@@ -45,7 +45,7 @@ pub fn make() -> Definitions {
         }
         let path = path(file);
         let path = path.to_str().expect("UTF-8");
-        // Server-side, because the CRD is too large for the annotation in which kubectl would keep a copy.
+        // Apply server-side, because the CRD is too large for the annotation in which kubectl would keep a copy.
         must(&["apply", "--server-side", "-f", path]);
         must(&["label", "crd", name, OURS, "--overwrite"]);
     }
@@ -87,7 +87,7 @@ fn path(file: &str) -> PathBuf {
     PathBuf::from(told.trim())
 }
 
-/// An object of one of these kinds as the API server keeps it; `None` when it is not there.
+/// Returns an object of a third-party kind as the API server stores it, or `None` if it does not exist.
 pub fn kept(namespace: &str, api_version: &str, kind: &str, name: &str) -> Option<Value> {
     let (group, version) = api_version.split_once('/').expect("a group and a version");
     let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));

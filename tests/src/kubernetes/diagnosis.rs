@@ -7,7 +7,8 @@ use super::cluster::{OPERATOR_PODS, SYSTEM};
 use super::kubectl::kubectl;
 
 const POD_LINES: &str = "--tail=40";
-/// The operator serves all tests at once. Of this many lines of its log, those about the test's namespace are shown.
+/// The operator serves all tests at once. This many lines of its log are fetched, and those about the test's namespace
+/// are shown.
 const OPERATOR_LINES: &str = "--tail=2000";
 const SHOWN: usize = 60;
 

@@ -1,4 +1,4 @@
-//! What was measured: lines `name value unit` in `target/e2e/figures.txt`, which `.ci/e2e` prints at the end.
+//! Records measurements as lines `name value unit` in `target/e2e/figures.txt`, which `.ci/e2e` prints at the end.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::cluster::repository;
 
-/// Adds a figure, and prints it.
+/// Records a measurement, and prints it.
 pub fn record(name: &str, value: f64, unit: &str) {
     println!("figure: {name} {value:.3} {unit}");
     let folder = repository().join("target/e2e");
@@ -20,7 +20,7 @@ pub fn record(name: &str, value: f64, unit: &str) {
     file.write_all(format!("{name}\t{value:.3}\t{unit}\n").as_bytes()).expect("write a figure");
 }
 
-/// Adds a time in seconds.
+/// Records a measured time in seconds.
 pub fn record_seconds(name: &str, time: Duration) {
     record(name, time.as_secs_f64(), "s");
 }

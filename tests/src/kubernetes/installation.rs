@@ -7,10 +7,10 @@ use super::kubectl::must;
 use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// An installation with other values. The usual one comes back when this is dropped.
+/// An installation of the operator with other Helm values. The usual installation is restored when this is dropped.
 pub struct Changed(&'static Cluster);
 
-/// Changes the installation to these arguments: `&["--set", "operator.replicas=2"]`.
+/// Reinstalls the operator with these Helm arguments: `&["--set", "operator.replicas=2"]`.
 pub fn changed(cluster: &'static Cluster, arguments: &[&str]) -> Changed {
     let changed = Changed(cluster);
     cluster.install(arguments);
@@ -26,7 +26,7 @@ impl Changed {
 impl Drop for Changed {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            // A second panic would hide the first.
+            // Catch a panic of the reinstallation, because it would hide the panic of a failing test.
             let _told = catch_unwind(AssertUnwindSafe(|| self.0.install(&[])));
         } else {
             self.0.install(&[]);
@@ -65,7 +65,7 @@ pub fn log() -> String {
     must(&["logs", "--namespace", SYSTEM, "--selector", OPERATOR_PODS, "--tail=-1"])
 }
 
-/// Counts the applies in this namespace that the operator has logged.
+/// Counts the lines in which the operator has logged that it applies an object in this namespace.
 pub fn applies(namespace: &Namespace) -> usize {
     log().lines().filter(|line| line.contains("\"applying\"") && line.contains(namespace.name())).count()
 }

@@ -9,7 +9,7 @@ use crate::programs;
 
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// Whether it exited with 0.
+    /// Whether kubectl exited with 0.
     pub done: bool,
     pub output: String,
     pub errors: String,

@@ -1,4 +1,5 @@
-//! Harness of the suite on a real cluster: that of `KUBECONFIG`, else the one that `make cluster-up` started.
+//! The test harness for a real Kubernetes cluster: the cluster of `KUBECONFIG`, or else the one that `make cluster-up`
+//! started.
 //!
 //! Tests are ordinary blocking functions, as in every suite here: the LDAP clients are threads, and the client of the
 //! API server runs on a runtime of its own ([`cluster::Cluster::ask`]). `tests/tests/kubernetes/README.md` shows a test

@@ -54,10 +54,10 @@ fn run(cluster: &'static Cluster, test: &str, body: impl FnOnce(&Namespace)) {
         Err(panic) => {
             println!("{}", diagnosis::of(&namespace.name));
             if std::env::var("KEEP").is_err() {
-                // Otherwise the pods take the CPU time of the tests that follow.
+                // Scale down, so that the pods take no CPU time from the tests that follow.
                 namespace.kubectl(&["scale", "bindproxies", "--all", "--replicas=0"]);
             }
-            // Print the failure again, because the report above has scrolled it out of sight.
+            // Print the failure again, because the diagnostic output has scrolled it out of sight.
             println!("=== {test} failed: {}", message(panic.as_ref()));
             resume_unwind(panic);
         }
@@ -160,7 +160,8 @@ impl Namespace {
         assert!(answer.done, "{line}: {}{}", answer.output, answer.errors);
     }
 
-    /// The ResourceQuota `quota` for one resource, such as `count/secrets`, made or changed; waits until it is enforced.
+    /// Creates or changes the ResourceQuota `quota` for one resource, such as `count/secrets`, and waits until it is
+    /// enforced.
     pub fn quota(&self, resource: &str, most: u32) {
         let hard = json!({resource: most.to_string()});
         let quota =
@@ -228,7 +229,7 @@ impl Namespace {
         proxies
     }
 
-    /// A BindProxy that another tool applies, such as Helm.
+    /// Returns a handle for a BindProxy that another tool applies, such as Helm.
     pub fn proxies(&self, name: &str) -> Proxies<'_> {
         Proxies::of(self, name)
     }

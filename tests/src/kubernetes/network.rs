@@ -14,7 +14,7 @@ use super::cluster::{cluster, repository};
 use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// The network cuts of one test. Dropping this removes them, and leaves those of other tests.
+/// The packet-dropping rules of one test. Dropping this value removes them, and leaves those of other tests.
 #[derive(Debug)]
 pub struct Cuts(String);
 
@@ -89,7 +89,7 @@ pub struct Name {
     line: String,
 }
 
-/// The file is rewritten as a whole.
+/// Serializes changes to the cluster's hosts file, because the file is rewritten as a whole.
 static HOSTS: Mutex<()> = Mutex::new(());
 
 impl Name {

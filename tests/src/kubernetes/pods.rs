@@ -43,12 +43,12 @@ impl Pod {
         self.object.name_any()
     }
 
-    /// The number at the end of its name.
+    /// The number at the end of the pod's name.
     pub fn ordinal(&self) -> u32 {
         self.name().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or_default()
     }
 
-    /// Its UID, which differs from that of a later pod with the same name.
+    /// The pod's UID, which differs from that of a later pod with the same name.
     pub fn uid(&self) -> String {
         self.object.uid().unwrap_or_default()
     }
@@ -79,7 +79,7 @@ impl Pod {
         conditions.is_some_and(|all| all.iter().any(|one| one.type_ == "Ready" && one.status == "True"))
     }
 
-    /// How often its container was started again.
+    /// How often the pod's container has restarted.
     pub fn restarts(&self) -> i32 {
         self.container().map_or(0, |container| container.restart_count)
     }
@@ -104,26 +104,26 @@ impl Pod {
         scrape::metric(self.address(ADMIN_PORT), name, labels)
     }
 
-    /// The number of peers that it sees in this state: `peers("alive")`.
+    /// The number of cluster peers that the pod sees in this state: `peers("alive")`.
     pub fn peers(&self, state: &str) -> f64 {
         self.metric("bindproxy_cluster_peers", &[("state", state)])
     }
 
-    /// `/statusz`, which the operator reads.
+    /// Returns the pod's `/statusz` page, which the operator reads.
     pub fn statusz(&self) -> Value {
         let (status, body) = self.http("/statusz").unwrap_or_else(|| panic!("{self} does not answer"));
         assert_eq!(status, 200, "{self}: {body}");
         serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error} in {body}"))
     }
 
-    /// What its container has logged since it was last started.
+    /// What the pod's container has logged since it was last started.
     pub fn log(&self) -> String {
         let parameters = LogParams { container: self.first_container(), ..LogParams::default() };
         cluster().ask(self.api().logs(&self.name(), &parameters)).unwrap_or_else(|error| panic!("{self}: {error}"))
     }
 
-    /// Follows that log until the container ends, and returns it when the thread is joined. This is how to get the last
-    /// lines of a pod that is deleted, because its log is deleted with it.
+    /// Follows the pod's log until the container ends, and returns the log when the thread is joined. This is how to
+    /// get the last lines of a pod that is deleted, because its log is deleted with it.
     pub fn follow_log(&self) -> JoinHandle<String> {
         let (namespace, name) = (self.namespace.clone(), self.name());
         std::thread::spawn(move || {
@@ -132,7 +132,7 @@ impl Pod {
         })
     }
 
-    /// What its container had logged before it was last started again; `None` when it never was.
+    /// What the pod's container had logged before its last restart; `None` if it has never restarted.
     pub fn previous_log(&self) -> Option<String> {
         let parameters = LogParams { container: self.first_container(), previous: true, ..LogParams::default() };
         (self.restarts() > 0).then(|| cluster().ask(self.api().logs(&self.name(), &parameters)).ok()).flatten()
@@ -162,7 +162,7 @@ impl Pod {
         wait::until_true(&format!("the end of {self}"), limit, || self.again().is_none());
     }
 
-    /// The ID of its first process on this machine; only on a cluster that was started here.
+    /// The ID of the pod's first process on this machine; only on a cluster that was started here.
     pub fn process(&self) -> Pid {
         let own = cluster().own();
         let container = self.container().and_then(|container| container.container_id.clone()).unwrap_or_default();
@@ -179,12 +179,12 @@ impl Pod {
         id.unwrap_or_else(|| panic!("no process of {self} in\n{tasks}"))
     }
 
-    /// The memory and CPU time of its process. Only on a cluster that was started here.
+    /// The memory and CPU time of the pod's process. Only on a cluster that was started here.
     pub fn usage(&self) -> Usage {
         Usage::of(self.process()).unwrap_or_else(|| panic!("{self} ended while it was looked at"))
     }
 
-    /// Signals its process: SIGKILL is a crash, SIGSTOP a pod that hangs with its sockets open.
+    /// Signals the pod's process: SIGKILL is a crash, SIGSTOP a pod that hangs with its sockets open.
     pub fn signal(&self, signal: Signal) {
         rustix::process::kill_process(self.process(), signal).unwrap_or_else(|error| panic!("{self}: {error}"));
     }
@@ -202,7 +202,7 @@ const TICKS: u64 = 100;
 pub struct Usage {
     /// Resident memory, in bytes (`VmRSS`).
     pub resident: u64,
-    /// The CPU time of all its threads since it started.
+    /// The CPU time of all threads of the process since it started.
     pub processor: Duration,
     pub descriptors: usize,
 }
@@ -214,7 +214,8 @@ impl Usage {
         let status = fs::read_to_string(folder.join("status")).ok()?;
         let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?;
         let stat = fs::read_to_string(folder.join("stat")).ok()?;
-        // The name in parentheses may hold anything; user and system time are the 12th and 13th field after it.
+        // The process name in parentheses may contain any character; user and system time are the 12th and 13th field
+        // after it.
         let ticks: u64 = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2).flat_map(str::parse::<u64>).sum();
         Some(Self {
             resident: resident.parse::<u64>().ok()? * 1024,

@@ -1,4 +1,4 @@
-//! A registry on this machine that takes the place of the public one. Only for a test that runs alone.
+//! A container image registry on this machine that takes the place of the public one. Only for a test that runs alone.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use crate::{ports, scrape};
 
 use super::cluster::cluster;
 
-/// From the package in tests/cluster/packages.txt.
+/// The registry program, from a package that tests/cluster/packages.txt lists.
 const PROGRAM: &str = "/usr/bin/docker-registry";
 
 #[derive(Debug)]
@@ -45,8 +45,8 @@ impl Registry {
         process.wait_until("ready", Duration::from_secs(30), || {
             scrape::get(address, "/v2/").is_some_and(|(status, _)| status == 200)
         });
-        // tests/cluster/containerd.toml names the folder. Without `server`, a node would go on to the host itself, and
-        // without a `host`, containerd 1.6 rejects the file.
+        // tests/cluster/containerd.toml names this folder of registry settings. Without a `server` setting, a node
+        // would fall back to the public registry. Without a `host` setting, containerd 1.6 rejects the file.
         let mirror = own.join("registries").join(host);
         fs::create_dir_all(&mirror).expect("make the folder of the mirror");
         let lines = format!("server = \"http://{address}\"\n[host.\"http://{address}\"]\n");
@@ -67,7 +67,7 @@ impl Registry {
         cluster().images(&["remove", "--sync", published]);
     }
 
-    /// Every request so far, a line for each.
+    /// Returns the registry's log, with one line for each request so far.
     pub fn log(&self) -> String {
         self.process.log()
     }

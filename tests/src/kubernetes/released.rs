@@ -35,8 +35,8 @@ pub fn chart(release: Release, scratch: &Scratch) -> PathBuf {
     scratch.join(CHART)
 }
 
-/// Returns false for a pod of this build. The version cannot distinguish them, because this build may have the same
-/// version as the release.
+/// Returns whether a pod runs an earlier release instead of the current build. The version number cannot distinguish
+/// them, because both may have the same one.
 pub fn runs_earlier_release(pod: &Pod) -> bool {
     let schema = pod.statusz()["configSchema"].as_u64().expect("the schema of the pod's configuration");
     schema < u64::from(CONFIG_SCHEMA)

@@ -10,11 +10,11 @@ use super::kubectl::kubectl;
 use super::namespace::Namespace;
 use super::pods::Pod;
 
-/// The kinds whose contents are not secret, and visible to anybody with read access.
+/// The Kubernetes resource kinds that are not secret, and are visible to anybody with read access.
 const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccounts,poddisruptionbudgets,\
                      controllerrevisions,endpointslices,pods,events";
 
-/// A search for words in all of these outputs. The searched text is not kept.
+/// A search for secret words in logs, metrics, status, and Kubernetes objects. The searched text is not kept.
 #[derive(Debug)]
 pub struct Search {
     places: BTreeMap<String, BTreeSet<String>>,
@@ -28,7 +28,7 @@ impl Search {
         Self { places: words.iter().map(|word| (word.to_lowercase(), BTreeSet::new())).collect(), octets: 0 }
     }
 
-    /// Searches everything that exists now. For a pod that is about to end, use [`Search::log_of`].
+    /// Searches all logs, metrics, and objects that exist now. For a pod that is about to end, use [`Search::log_of`].
     pub fn everything(&mut self, namespace: &Namespace, pods: &[Pod]) {
         self.objects(namespace);
         for pod in pods {

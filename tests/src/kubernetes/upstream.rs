@@ -1,5 +1,5 @@
-//! The directory behind the proxies. Usually it is a real slapd on this machine, outside the pods, whose own counter is
-//! the oracle. Where a directory has to misbehave, it is the scripted one.
+//! The directory behind the proxies. Usually it is a real slapd on this machine, outside the pods, and tests check its
+//! own failure counts. Tests that need a misbehaving directory use a scripted one.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::OnceLock;
@@ -75,8 +75,9 @@ impl Upstream {
     }
 }
 
-/// A scripted directory that pods reach: late, silent, resetting or wrong on demand. Its entries are those of
-/// `Options::default()`: `uid=alice,ou=people,dc=example,dc=org` has the password `alicepw`.
+/// A scripted directory that pods can reach. On demand, it answers late or incorrectly, stays silent, or resets
+/// connections. Its entries are those of `Options::default()`: `uid=alice,ou=people,dc=example,dc=org` has the password
+/// `alicepw`.
 pub fn scripted() -> RunningDirectory {
     scripted_with(Options::default())
 }

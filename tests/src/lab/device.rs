@@ -15,19 +15,19 @@ use super::pod::Pod;
 #[derive(Clone, Debug)]
 pub struct Answers {
     pub codes: Vec<u32>,
-    /// From sending to the answer.
+    /// The longest time from sending a bind to its answer, for each pod.
     pub slowest: Vec<Duration>,
 }
 
 impl Answers {
-    /// Fails unless every answer was this one.
+    /// Panics unless every answer had this result code.
     pub fn expect(self, code: u32) -> Self {
         assert!(self.codes.iter().all(|&answer| answer == code), "not all answers are {code}: {:?}", self.codes);
         self
     }
 }
 
-/// [`ATTEMPTS`] binds on each of [`CONNECTIONS`] connections to each of `pods`, all from the same moment on.
+/// Sends [`ATTEMPTS`] binds on each of [`CONNECTIONS`] connections to each of `pods`, all starting at the same moment.
 pub fn storm(pods: &[&Pod], name: &str, password: &str) -> Answers {
     let barrier = Barrier::new(pods.len() * CONNECTIONS);
     let answers: Vec<(usize, u32, Duration)> = thread::scope(|scope| {
@@ -59,7 +59,7 @@ pub fn storm(pods: &[&Pod], name: &str, password: &str) -> Answers {
     }
 }
 
-/// One bind on a connection of its own: the code, and how long it took from sending to the answer.
+/// Sends one bind on a new connection. Returns the result code and the response time.
 pub fn login(pod: &Pod, name: &str, password: &str) -> (u32, Duration) {
     let mut connection = pod.endpoint().connect();
     let watch = Stopwatch::start();

@@ -1,4 +1,4 @@
-//! A fake peer, played by the test with any credentials, to find out what a member reveals to whom.
+//! A fake cluster peer that the test runs with any credentials, to find out what a real member reveals to whom.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -29,9 +29,9 @@ pub struct Impostor {
     tls: tls::PeerTls,
     /// The fake peer's first message. If it has no keys yet, those of the other side are used.
     pub hello: Hello,
-    /// Works with the other side's hashing keys, whatever `hello` says.
+    /// Whether the fake peer claims the real member's hashing keys, whatever `hello` says.
     pub adopts_keys: bool,
-    /// Raw bytes that follow its greeting when a member dials it.
+    /// Raw bytes that the fake peer sends after its greeting when a member connects to it.
     pub after_hello: Vec<u8>,
 }
 
@@ -51,7 +51,7 @@ impl Heard {
         self.messages.iter().find_map(|message| if let Message::Hello(hello) = message { Some(hello) } else { None })
     }
 
-    /// Counts the messages that reveal something about passwords.
+    /// Counts the received cluster messages that reveal something about passwords.
     pub fn knowledge(&self) -> usize {
         self.messages
             .iter()
@@ -291,7 +291,7 @@ pub fn replay(address: SocketAddr, octets: &[u8]) -> Vec<u8> {
     answer
 }
 
-/// Passes one connection on to a member and keeps what the dialling side sent.
+/// Forwards one connection to a cluster member, and records what the connecting side sent.
 #[derive(Debug)]
 pub struct Recorder {
     pub address: SocketAddr,
@@ -324,7 +324,7 @@ impl Recorder {
         Self { address, thread }
     }
 
-    /// What the dialling side sent.
+    /// Returns the bytes that the connecting side sent.
     pub fn recorded(self) -> Vec<u8> {
         self.thread.join().expect("the recorder's thread")
     }

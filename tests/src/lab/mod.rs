@@ -24,10 +24,10 @@ use network::Network;
 use plan::{Discovery, Plan};
 use pod::Pod;
 
-/// The DNS name under which the members of every lab find each other.
+/// The DNS name under which the members of every test cluster find each other.
 pub const PEERS: &str = "peers.lab.test";
 
-/// The longest that a start may take: the join is bounded by 10 s.
+/// The longest that a member's start may take. Joining the cluster is limited to 10 s.
 const START: Duration = Duration::from_secs(40);
 
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl Lab {
         Self { pods, names, network, credentials, scratch }
     }
 
-    /// A whole cluster: all processes are started at once, and each knows all others when this returns.
+    /// Starts all members of a cluster at once, and waits until each knows all the others.
     pub fn start(plan: &Plan) -> Self {
         let watch = Stopwatch::start();
         let mut lab = Self::prepare(plan);
@@ -110,7 +110,7 @@ impl Lab {
         &self.credentials
     }
 
-    /// The zone that members look each other up in.
+    /// The DNS server at which members look each other up.
     pub fn names(&self) -> &Names {
         &self.names
     }
@@ -137,7 +137,7 @@ impl Lab {
         self.network.cut(right, left);
     }
 
-    /// Waits until every running pod sees all other running ones alive and nobody suspect.
+    /// Waits until every running pod sees all other running pods as alive, and suspects none of having failed.
     pub fn wait_until_whole(&self, limit: Duration) {
         let running = self.running();
         let others = running.len() as f64 - 1.0;
@@ -153,13 +153,14 @@ impl Lab {
         self.running().iter().map(|pod| pod.metric(name, labels)).sum()
     }
 
-    /// Returns the number of messages about leases that the running pods have received. A request to a coordinating
-    /// member and its first answer count as two.
+    /// Returns the number of messages about leases (permissions to forward a bind) that the running pods have received.
+    /// A request to a coordinating member and its first answer count as two.
     pub fn lease_messages(&self) -> f64 {
         self.sum("bindproxy_cluster_messages_total", &[("direction", "in"), ("kind", "lease")])
     }
 
-    /// Describes the outcomes of each running pod's leases, for the message of a failing test.
+    /// Describes how each running pod's requests for a lease (permission to forward a bind) ended, for the message of a
+    /// failing test.
     pub fn leases(&self) -> String {
         let results = ["granted", "waited", "verdict", "unleased", "busy"];
         let of = |pod: &Pod| {
@@ -170,7 +171,7 @@ impl Lab {
         self.running().into_iter().map(of).collect::<Vec<_>>().join("; ")
     }
 
-    /// Waits until every running pod holds as many entries as every other, and at least `least`.
+    /// Waits until all running pods have the same number of negative cache entries, and at least `least`.
     pub fn wait_until_equal(&self, least: f64, limit: Duration) -> f64 {
         let running = self.running();
         let mut seen = Vec::new();

@@ -19,7 +19,7 @@ pub const SERVFAIL: u8 = 2;
 const NXDOMAIN: u8 = 3;
 pub const REFUSED: u8 = 5;
 
-/// How long an answer may be kept: shorter than any interval at which members repeat a lookup.
+/// How long a DNS answer may be cached: shorter than any interval at which members repeat a lookup.
 const TTL_SECONDS: u32 = 1;
 /// An answer over UDP is no longer than this; a longer one is asked for again over TCP.
 const UDP_LIMIT: usize = 1232;
@@ -42,7 +42,7 @@ pub struct Service {
     pub host: String,
 }
 
-/// How a name server treats every question.
+/// How a name server treats every query.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Manner {
     #[default]
@@ -199,7 +199,7 @@ impl Zone {
         let length = 12 + question.len() + answers.iter().map(|data| 12 + data.len()).sum::<usize>();
         let truncated = length > limit;
         let count = if truncated { 0 } else { u16::try_from(answers.len()).ok()? };
-        // QR, AA and, as asked, RD; TC; RA.
+        // The DNS header flags: QR and AA are set, RD is copied from the query, TC is set if truncated, and RA is set.
         let flags = [0x84 | message[2] & 1 | u8::from(truncated) << 1, 0x80 | code];
         let mut answer = [&message[..2], &flags, &[0, 1], &count.to_be_bytes(), &[0; 4], question].concat();
         if !truncated {

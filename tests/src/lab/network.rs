@@ -25,7 +25,7 @@ const PROGRAMS: [&str; 2] = ["/sbin/ip", "/usr/sbin/nft"];
 const FIRST_HOST: u8 = 10;
 const FIRST_NON_MEMBER: u8 = 100;
 
-/// The packet filter of the bridge. It drops the traffic that is listed in the set, and the traffic that
+/// The packet filter of the bridge. It drops the traffic that is listed in its nftables set, and the traffic that
 /// [`Network::lose`] adds to the chain `lossy`.
 const FILTER: &str = "table bridge lab {
   set cut {
@@ -64,7 +64,7 @@ impl Network {
         let members: Vec<String> = (0..members).map(|member| format!("{hub}-{member}")).collect();
         let interface = format!("bp{process:x}.{number:x}");
 
-        // Create labs one at a time: one lab must take its address before the next looks for a free one.
+        // Create test networks one at a time: each must take its subnet before the next looks for a free one.
         static MAKING: Mutex<()> = Mutex::new(());
         let making = MAKING.lock();
         let subnet = free_subnet();
@@ -125,7 +125,8 @@ impl Network {
 
     /// Drops three of every ten packets that any of `from` sends to any of `to` on a connection between members.
     ///
-    /// Each connection has its own count. Random loss would now and then hit one packet until its connection ends.
+    /// Packets are counted for each connection, not dropped at random. Random loss would now and then drop every
+    /// retransmission of one packet, until its connection ends.
     pub fn lose(&self, from: &[usize], to: &[usize]) {
         let rules = self.pairs(from, to).flat_map(|(from, to)| {
             ["sport", "dport"].map(|end| {
@@ -166,8 +167,8 @@ impl Drop for Network {
         for name in self.members.iter().chain([&self.hub]) {
             remove(name);
         }
-        // The kernel removes a deleted namespace only some time later, and a new lab must not conflict with its
-        // address.
+        // Delete the interface explicitly. The kernel removes a deleted namespace only some time later, and a new test
+        // network must not conflict with its address.
         let _gone_with_its_peer = Command::new("ip").args(["link", "delete", &self.interface]).output();
     }
 }
@@ -187,7 +188,7 @@ fn add_namespace(name: &str) {
     );
 }
 
-/// A network of the range for benchmarks (RFC 2544) of which this machine has no address yet.
+/// Returns a subnet of the range for benchmarks (RFC 2544) in which this machine has no address yet.
 fn free_subnet() -> [u8; 3] {
     let taken = process::run(Command::new("ip").args(["-4", "-o", "address", "show"]));
     let seed = std::process::id();

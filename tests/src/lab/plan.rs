@@ -39,7 +39,7 @@ impl Plan {
         }
     }
 
-    /// Adds another directory as an upstream. It must listen on 0.0.0.0 too.
+    /// Adds another directory as an upstream. The directory must listen on 0.0.0.0.
     pub fn directory(mut self, directory: SocketAddr) -> Self {
         self.directory_ports.push(directory.port());
         self

@@ -71,7 +71,8 @@ impl Pod {
             }
             Discovery::Written(text) => text.clone(),
         };
-        // Each pod has its own copies of these files, so that a test can replace them at one pod after the other.
+        // Each pod has its own copies of the certificate and key files, so that a test can replace them at one pod
+        // after the other.
         let member = MemberConfig {
             cluster_name: plan.cluster.clone(),
             node_name: Some(name.clone()),
@@ -147,8 +148,8 @@ impl Pod {
         self.put("previous.key", &self.file("hash.key"));
         self.configuration.has_previous_key = true;
         self.write_configuration();
-        // This comes last, because the pod may reload at any moment. If it found the new key without the previous one,
-        // it would lose its cached failures.
+        // Write the new hashing key last, because the pod may reload at any moment. If it found the new key without the
+        // previous one, it would lose its cached failures.
         self.put("hash.key", new);
     }
 
@@ -303,7 +304,7 @@ impl Pod {
         self.metric("bindproxy_cluster_joined", &[("complete", "true")]) == 1.0
     }
 
-    /// Returns the number of binds for which the pod asked another member for a lease.
+    /// Returns the number of binds for which the pod asked another member for a lease (permission to forward the bind).
     pub fn leases(&self) -> f64 {
         self.metric("bindproxy_cluster_leases_total", &[])
     }
@@ -312,7 +313,7 @@ impl Pod {
         self.metric("bindproxy_cache_entries", &[])
     }
 
-    /// Flushes one name in the whole cluster, and returns which members acknowledged that.
+    /// Flushes the cached failures of one name in the whole cluster, and returns which members acknowledged that.
     pub fn flush(&self, name: &str) -> Flushed {
         self.flush_as(&serde_json::json!({ "name": name }))
     }

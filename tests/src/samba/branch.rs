@@ -24,8 +24,8 @@ pub struct Branch {
 }
 
 impl Branch {
-    /// `fill` writes the data that both controllers need to the hub. The passwords of the `cached` accounts are copied
-    /// too.
+    /// Starts both controllers. `fill` writes the data that both need to the writable one. The passwords of the
+    /// `cached` accounts are copied to the read-only controller too.
     pub fn start(cached: &[&str], fill: impl FnOnce(&Samba)) -> Self {
         packages::require(&["/usr/sbin/smbd", "/usr/sbin/winbindd"]);
         let hub = Samba::start_with("0", 0, Role::InBranch);

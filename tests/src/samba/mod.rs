@@ -249,7 +249,8 @@ fn provision(scratch: &Scratch, address: Ipv4Addr, authority: &Authority, former
     let provisioned = std::fs::read_to_string(&file).expect("read what the provision wrote");
     let directory = scratch.path().display();
     let ca_file = authority.ca_file.display();
-    // Simple binds in clear text are wanted here. Everything that a domain controller writes goes into our directory.
+    // The tests need simple binds in clear text. Everything that a domain controller writes goes into the test's
+    // temporary folder.
     let global = format!(
         "[global]
     ldap server require strong auth = no

@@ -11,13 +11,14 @@ use bindproxy_core::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// OpenLDAP with ppolicy. Failures older than the window do not count; without a window, all of them do. A locked
-    /// account gets a bare 49, whether the password is right or wrong.
+    /// OpenLDAP with ppolicy. Failures older than the observation window do not count; without a window, all of them
+    /// do. A locked account gets result code 49 without details, whether the password is right or wrong.
     OpenLdap { window: Option<Duration> },
-    /// Active Directory: the counter starts over when the last failure is older than the window; answers distinguish an
-    /// incorrect password (52e) from a locked account (775).
+    /// Active Directory: the failure count starts over when the last failure is older than the observation window;
+    /// answers distinguish an incorrect password (52e) from a locked account (775).
     ActiveDirectory { window: Duration },
-    /// 389 DS: the counter starts over one window after the first failure, in whole seconds. A locked account gets 19.
+    /// 389 DS: the failure count starts over one observation window after the first failure, in whole seconds. A locked
+    /// account gets result code 19.
     DirectoryServer389 { window: Duration },
 }
 
@@ -26,7 +27,7 @@ pub(super) enum Kind {
 pub(super) struct Settings {
     pub(super) kind: Kind,
     pub(super) threshold: usize,
-    /// How long a lock lasts. `None`: until an administrator unlocks the account.
+    /// How long a lockout lasts. `None`: until an administrator unlocks the account.
     pub(super) lock: Option<Duration>,
 }
 
@@ -140,7 +141,7 @@ impl Directory {
         }
     }
 
-    /// Sets a password, which was changed at `changed`. This ends a lock, too. Active Directory keeps the failures.
+    /// Sets a password, which was changed at `changed`. This ends a lockout. Active Directory keeps the failure count.
     pub(super) fn change(&mut self, name: usize, password: u32, changed: Tick) {
         let keeps = matches!(self.settings.kind, Kind::ActiveDirectory { .. });
         let account = &mut self.accounts[name];
@@ -231,7 +232,7 @@ fn unix_milliseconds(at: Tick) -> i64 {
     1_767_225_600_000 + at.0 as i64
 }
 
-/// Returns a GeneralizedTime of January 2026.
+/// Formats a virtual time as a GeneralizedTime in January 2026.
 fn generalized(at: Tick, with_fraction: bool) -> String {
     let (seconds, milliseconds) = (at.0 / 1000, at.0 % 1000);
     let (days, hours, minutes) = (seconds / 86_400 + 1, seconds / 3600 % 24, seconds / 60 % 60);
@@ -244,7 +245,7 @@ fn file_time(at: Tick) -> String {
     ((unix_milliseconds(at) + 11_644_473_600_000) * 10_000).to_string()
 }
 
-/// Returns the verdict that the proxy reads from a response with these [words](Directory::words).
+/// Returns how the proxy interprets a bind response with this result code and message (see [words](Directory::words)).
 pub(super) fn verdict((code, diagnostic): (u32, &str)) -> Verdict {
     let bytes = build::bind_response(1, code, diagnostic);
     let bytes = if code == 19 { constraint_violation(diagnostic) } else { bytes };
@@ -255,7 +256,8 @@ pub(super) fn verdict((code, diagnostic): (u32, &str)) -> Verdict {
     .unwrap_or_else(|error| panic!("a BindResponse of our own can be read: {error}"))
 }
 
-/// [`build::bind_response`] knows only the codes that the proxy itself answers.
+/// Encodes a bind response with constraintViolation. [`build::bind_response`] knows only the result codes that the
+/// proxy itself sends.
 fn constraint_violation(diagnostic: &str) -> Vec<u8> {
     let mut body = vec![0x0A, 1, 19, 4, 0, 4, diagnostic.len() as u8];
     body.extend_from_slice(diagnostic.as_bytes());

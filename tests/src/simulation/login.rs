@@ -16,7 +16,7 @@ pub(super) fn version(pair: Pair) -> LdapVersion {
     if pair.1 & VERSION_2 == 0 { LdapVersion::V3 } else { LdapVersion::V2 }
 }
 
-/// Returns a name in one of two spellings.
+/// Returns the bind name of a numbered user, in one of two equivalent spellings.
 pub(super) fn spelling(name: usize, plain: bool) -> String {
     if plain { format!("uid=user{name},dc=example") } else { format!("UID=User{name}, DC=Example") }
 }

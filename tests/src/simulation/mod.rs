@@ -23,7 +23,7 @@ fn events_asked_for() -> Option<usize> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     pub seeds: u64,
-    /// Steps of the virtual world.
+    /// The number of simulation events that were processed.
     pub events: u64,
     pub messages: u64,
     pub presented: u64,
@@ -33,11 +33,11 @@ pub struct Report {
     pub cached_elsewhere: u64,
     /// Binds that waited for an identical attempt of the same node.
     pub waited: u64,
-    /// Binds that the coordinator of their name told to wait, or answered itself.
+    /// Binds that their name's coordinating member told to wait, or answered itself.
     pub waited_elsewhere: u64,
-    /// Attempts for which another member granted the lease.
+    /// Binds that another member, as the coordinator of their name, permitted to be forwarded.
     pub granted: u64,
-    /// Attempts that were sent without a lease, because the coordinator did not answer in time.
+    /// Binds that were forwarded without permission, because the coordinating member did not answer in time.
     pub unleased: u64,
     /// Attempts that reached the directory.
     pub received: u64,
@@ -53,34 +53,34 @@ pub struct Report {
     pub right_refused: u64,
     /// Distinct incorrect passwords that were checked, meaning that they would have logged in if they had been correct.
     pub checked: u64,
-    /// Runs of guesses after which the right password has reached the directory.
+    /// The number of series of guesses after which the correct password reached the directory.
     pub runs_proven: u64,
     /// Binds from sources that were blocked by the guess limit.
     pub blocked: u64,
     /// Blocked binds with the correct password. Each was allowed only because the account would have been locked
     /// without the proxy.
     pub right_blocked: u64,
-    /// Blocked binds that came after a password change, which their member had failed to read.
+    /// Blocked binds that came after a password change, which their member had missed because its account read failed.
     pub blocked_unread: u64,
     pub acknowledged: u64,
-    /// Rounds of anti-entropy that found a difference.
+    /// Comparisons of two members' caches (anti-entropy) that found a difference.
     pub repaired: u64,
     /// How often a clock was moved so far forward that cached failures had to be dropped.
     pub jumped: u64,
     /// State files that were restored, and (in the next field) those whose restore had to be lossless.
     pub restored: u64,
     pub restored_exactly: u64,
-    /// How often a node marked the directory as suspect.
+    /// How often a node began to suspect the directory of rejecting correct passwords.
     pub suspect: u64,
-    /// Extra attempts with passwords that a suspect server has rejected.
+    /// Extra attempts with passwords that were rejected by a server suspected of rejecting correct ones.
     pub extra_tries: u64,
-    /// Failures and passwords about which all nodes agreed in the end.
+    /// Names and passwords that all nodes rejected from their caches at the end of a run.
     pub agreed: u64,
-    /// Purges of other entries because the last known-good password failed.
+    /// How often a name's other cached failures were cleared because its last known-good password failed.
     pub others_purged: u64,
-    /// Verdicts that came too late to be recorded.
+    /// Directory answers that came too late to be cached.
     pub late: u64,
-    /// Answers that were not about the password.
+    /// Answers that the directory gave without checking the password.
     pub unchecked: u64,
 }
 

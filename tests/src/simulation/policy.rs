@@ -1,4 +1,4 @@
-//! The settings of a simulated store.
+//! The settings of the negative cache in the simulations.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ impl Ttls {
     }
 }
 
-/// Returns the policy with the hashing keys of these two generations.
+/// Returns the negative cache's settings, with the hashing keys numbered `current` and `previous`.
 pub(super) fn policy(ttls: Ttls, current: u8, previous: Option<u8>) -> StorePolicy {
     let key = |byte| HashKey::from_bytes([byte; 32]);
     StorePolicy {

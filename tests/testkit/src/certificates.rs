@@ -63,8 +63,8 @@ impl Signer {
     }
 }
 
-/// rcgen's default is P-384. OpenSSL 3.0 is very slow with that, so the benchmarks would unfairly favor the proxy over
-/// haproxy.
+/// Generates a P-256 key. rcgen's default is P-384. OpenSSL 3.0 is very slow with that, so the benchmarks would
+/// unfairly favor the proxy over haproxy.
 fn p256_key() -> KeyPair {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("generate a key")
 }

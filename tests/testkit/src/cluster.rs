@@ -4,8 +4,9 @@
 //! How a member then runs is up to the test: as a process (`Configuration::member` in `bindproxy_tests::proxy`), inside
 //! the test's own process (`proxy/tests/cluster`), or in a network namespace (`bindproxy_tests::lab`).
 //!
-//! A member is not ready before it has heard from its seeds, or has waited 10 s for them. So start all members at the
-//! same time, or make the one that starts first the only seed ([`MemberConfig::with_seeds`]).
+//! A member is not ready before it has heard from its seeds (the peers that it is configured to contact), or has waited
+//! 10 s for them. So start all members at the same time, or make the one that starts first the only seed
+//! ([`MemberConfig::with_seeds`]).
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,7 @@ impl Cluster {
     }
 
     /// Prepares a member at each address. They are named `member-0`, `member-1` and so on, and each has all addresses
-    /// as its seeds.
+    /// as its seeds (the peers that it contacts).
     pub fn at(directory: &Path, name: &str, addresses: &[SocketAddr]) -> Self {
         let authority = Authority::new(directory);
         let hash_key_file = directory.join("hash.key");
@@ -88,8 +89,8 @@ impl MemberConfig {
 
     /// Returns the sections `cache` and `cluster`, each on a line of its own.
     ///
-    /// `cache` is among them because it names the hashing key. `cache_fields` are its other fields, as in `ttlSeconds:
-    /// 60`.
+    /// The `cache` section is included because it names the hashing key. `cache_fields` are its other fields, as in
+    /// `ttlSeconds: 60`.
     pub fn sections(&self, cache_fields: &str) -> String {
         let Self { cluster_name, node_name, address, discovery, coordination, identity, ca_file, hash_key_file } = self;
         let Identity { certificate_file, key_file } = identity;

@@ -21,7 +21,7 @@ use crate::socket;
 /// it.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// More than any test sends or receives.
+/// The message size limit, which is more than any test sends or receives.
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,9 +33,9 @@ pub enum Address {
 /// Whether and when a connection becomes TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Security {
-    /// Never.
+    /// The connection never uses TLS.
     Clear,
-    /// From the first byte.
+    /// TLS from the first byte.
     Ldaps,
     /// By the StartTLS operation, right after connecting.
     StartTls,
@@ -148,7 +148,8 @@ impl Endpoint {
             roots.add(certificate.expect("PEM")).expect("a usable authority");
         }
         let mut provider = aws_lc_rs::default_provider();
-        // By default, slapd would get a key share for the slow P-384, and direct logins would look worse than they are.
+        // With the default key exchange groups, slapd would get a key share for the slow P-384. Logins without the
+        // proxy would then look slower than they are.
         provider.kx_groups = vec![kx_group::X25519MLKEM768, kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
         let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()
@@ -406,7 +407,7 @@ impl Connection {
     pub fn try_call(&mut self, operation: &[u8]) -> Vec<Frame> {
         let id = self.next_id();
         let mut frames: Vec<Frame> = Vec::new();
-        // The next read shows whether the connection has ended.
+        // Ignore a send error: the next read shows whether the connection has ended.
         let _ = self.try_send(&request::message(id, operation));
         while !frames.last().is_some_and(Frame::is_final) {
             match self.try_frame() {

@@ -1,6 +1,7 @@
 //! Helpers for the tests of every crate.
 //!
-//! Of the project, this crate depends only on the codec, so the proxy's own tests can use it too.
+//! The LDAP codec is the only crate of this project that this crate depends on, so the proxy's own tests can use these
+//! helpers too.
 
 #![allow(
     clippy::unwrap_used,

@@ -14,7 +14,8 @@ const CONNECTIONS_PER_BURST: usize = 200;
 const BURSTS_PER_SECOND: u32 = 20;
 const PROBES: usize = 100;
 
-/// Sends probes with this `timeout` during bursts, and returns the longest run of failures.
+/// Sends liveness probes with this `timeout` during bursts of connections, and returns the longest series of
+/// consecutive failures.
 pub fn failures_in_a_row(admin: SocketAddr, timeout: Duration) -> Vec<String> {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {

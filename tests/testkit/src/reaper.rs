@@ -14,7 +14,8 @@ use std::sync::OnceLock;
 
 use parking_lot::Mutex;
 
-/// Reads lines `group N`, `forget N`, `directory PATH`, `removed PATH`, `namespace NAME`.
+/// The cleanup shell's script. It reads the lines `group N`, `forget N`, `directory PATH`, `removed PATH`, and
+/// `namespace NAME`.
 const SCRIPT: &str = r#"
 groups=' '; directories=; namespaces=
 while read -r verb argument; do

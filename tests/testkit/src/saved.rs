@@ -4,7 +4,7 @@ use std::process::Command;
 
 use crate::scratch::Scratch;
 
-/// The content of a file in each form, with a name for the messages of failed assertions.
+/// The content of a file in each encoding, with a name for the messages of failed assertions.
 pub type Forms = Vec<(&'static str, Vec<u8>)>;
 
 pub const BOM: &str = "\u{feff}";
@@ -13,7 +13,7 @@ pub fn utf_16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-/// Returns the forms of `text`, which must not end with a newline. The first form is plain UTF-8.
+/// Returns `text` in each file encoding, starting with plain UTF-8. `text` must not end with a newline.
 pub fn texts(text: &str) -> Forms {
     let windows = format!("{text}\n").replace('\n', "\r\n");
     let marked = format!("{BOM}{windows}");
@@ -29,7 +29,7 @@ pub fn texts(text: &str) -> Forms {
     ]
 }
 
-/// Returns the forms of one or more certificates.
+/// Returns one or more certificates in each file format.
 pub fn certificates(pems: &[&str]) -> Forms {
     let whole = pems.concat();
     let each = |form: &dyn Fn(&str) -> Vec<u8>| pems.iter().flat_map(|pem| form(pem)).collect::<Vec<u8>>();
@@ -50,7 +50,7 @@ pub fn certificates(pems: &[&str]) -> Forms {
     forms
 }
 
-/// Returns the forms of a private key.
+/// Returns a private key in each file format.
 pub fn keys(pem: &str) -> Forms {
     let mut forms = pem_texts(pem);
     forms.extend([

@@ -60,7 +60,7 @@ pub fn ask(address: SocketAddr, method: &str, path: &str, body: &Value) -> Optio
 }
 
 fn exchange(address: SocketAddr, request: &str) -> Option<(u16, String)> {
-    // The harness shows this only if the test fails.
+    // The test runner shows this message only if the test fails.
     let answer = answer_to(address, request).inspect_err(|error| println!("no HTTP answer from {address}: {error}"));
     let answer = String::from_utf8_lossy(&answer.ok()?).into_owned();
     let (head, body) = answer.split_once("\r\n\r\n")?;
@@ -73,7 +73,7 @@ fn answer_to(address: SocketAddr, request: &str) -> io::Result<Vec<u8>> {
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.write_all(request.as_bytes())?;
     let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
-    // Some servers leave the connection open.
+    // Stop reading once the body is complete, because some servers leave the connection open.
     while !is_complete(&answer) {
         match socket::read(&mut stream, &mut buffer)? {
             0 => break,
@@ -93,7 +93,8 @@ fn is_complete(answer: &[u8]) -> bool {
 
 /// Scrapes a metric, and returns the sum of its samples that have all of `labels`.
 ///
-/// Panics if there is no such sample. The proxy exports every counter from its start, so the name or a label is wrong.
+/// Panics if no sample matches. The proxy exports every counter from its start, so a missing sample means that the name
+/// or a label is wrong.
 pub fn metric(address: SocketAddr, name: &str, labels: &[(&str, &str)]) -> f64 {
     let (status, text) = get(address, "/metrics").expect("the admin address answers");
     assert_eq!(status, 200, "{text}");

@@ -1,4 +1,4 @@
-//! Runs the cases in `cases/`: time series, and which alerts they must fire at what time.
+//! Runs the alert test cases in `cases/`. Each gives time series, and says which alerts they must fire at what time.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +37,7 @@ fn expectations() -> Vec<(String, Vec<Value>)> {
 }
 
 #[test]
-fn alerts_fire_and_stay_silent_as_the_cases_say() {
+fn alerts_fire_and_stay_silent_as_their_promtool_test_cases_expect() {
     promtool::require();
     let scratch = Scratch::new("alerts");
     rules::write_bare(&scratch);
@@ -50,7 +50,7 @@ fn alerts_fire_and_stay_silent_as_the_cases_say() {
 }
 
 #[test]
-fn each_alert_has_a_case_in_which_it_fires_and_one_in_which_it_does_not() {
+fn each_alert_has_a_test_case_in_which_it_fires_and_one_in_which_it_does_not() {
     let expectations = expectations();
     let silent: BTreeSet<&str> =
         expectations.iter().filter(|(_, firing)| firing.is_empty()).map(|(alert, _)| alert.as_str()).collect();

@@ -59,7 +59,7 @@ fn every_query_uses_exported_metrics_and_the_dashboard_variables() {
 }
 
 #[test]
-fn variables_are_taken_from_metrics_that_exist() {
+fn dashboard_variables_get_their_values_from_metrics_that_exist() {
     let dashboard = Dashboard::read();
     let exported = Exported::by_everybody();
     let variables = dashboard.variables();
@@ -129,9 +129,9 @@ fn every_panel_has_its_own_id_and_title_a_description_and_a_unit() {
     }
 }
 
-/// A state timeline with thresholds takes its colors from them, so a standby operator would be red although its state
-/// is mapped to blue. And Grafana gives a missing value the color of the lowest step, so "no data" would be green while
-/// all proxies are down.
+/// A Grafana state timeline panel with thresholds takes its colors from them, so a standby operator would be red
+/// although its state is mapped to blue. And Grafana gives a missing value the color of the lowest threshold step, so
+/// "no data" would be green while all proxies are down.
 #[test]
 fn thresholds_do_not_color_named_states_or_missing_values() {
     for panel in Dashboard::read().panels() {
@@ -167,7 +167,7 @@ fn assert_figure(panel: &str, series: &[(impl AsRef<str>, &str)], figure: f64) {
 }
 
 #[test]
-fn proxies_are_distinguished_from_other_targets_whatever_their_job_name() {
+fn proxies_are_distinguished_from_other_scrape_targets_whatever_their_job_name() {
     let series = [
         (r#"up{job="bindproxy",instance="never-answered"}"#, "0x5"),
         (r#"up{job="mail/corp",bindproxy="corp",instance="never-answered"}"#, "0x5"),
@@ -233,10 +233,11 @@ fn a_server_counts_once_however_many_proxies_find_it_down_or_degraded() {
     assert_shows("Upstreams by proxy", &series, &states);
 }
 
-/// Both gauges are 0 in shadow mode and while an upstream is down, also at a site that reads accounts. The figure is 0
-/// for "at risk", 1 for "not confirmed" and 2 for "safe".
+/// The gauges `bindproxy_lockout_safe` and `bindproxy_lockout_at_risk` are both 0 in shadow mode and while an upstream
+/// is down, even if the proxy reads account state. The panel's value is 0 for "at risk", 1 for "not confirmed" and 2
+/// for "safe".
 #[test]
-fn a_site_is_at_risk_only_if_a_pod_reports_a_risk_and_safe_only_if_all_pods_are_safe() {
+fn the_lockout_panel_shows_at_risk_only_if_a_pod_reports_it_and_safe_only_if_all_pods_are_safe() {
     let series = [
         (r#"bindproxy_lockout_safe{bindproxy="safe",pod="0"}"#, "1x5"),
         (r#"bindproxy_lockout_at_risk{bindproxy="safe",pod="0"}"#, "0x5"),
@@ -254,9 +255,9 @@ fn a_site_is_at_risk_only_if_a_pod_reports_a_risk_and_safe_only_if_all_pods_are_
     assert_figure("Safe from an old password", &series, 0.0);
 }
 
-/// `increase` alone extrapolates, and would show far more than 40 for the pod that lived for two scrapes.
+/// PromQL's `increase` alone extrapolates, and would show far more than 40 for the pod that lived for two scrapes.
 #[test]
-fn counts_add_up_over_the_pods_and_survive_a_restart() {
+fn dashboard_counts_are_summed_over_the_pods_and_survive_a_pod_restart() {
     let series = [
         (r#"bindproxy_unprotected_attempts_total{pod="steady",reason="unreadable"}"#, "100+1x5"),
         (r#"bindproxy_unprotected_attempts_total{pod="replaced",reason="unreadable"}"#, "_ 0 40 stale"),
@@ -278,7 +279,7 @@ fn a_lockout_that_several_members_have_prevented_counts_once() {
 }
 
 #[test]
-fn lockout_counts_that_members_divide_among_themselves_are_summed() {
+fn prevented_lockouts_are_summed_if_each_member_exports_its_share_of_the_cluster_total() {
     let series = [
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0 25 stale"),
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="replaced"}"#, "_ _ _ 0 5 5"),
@@ -291,9 +292,10 @@ fn lockout_counts_that_members_divide_among_themselves_are_summed() {
     assert_figure("Lockouts prevented, at least", &series, 60.0 + 4.0);
 }
 
-/// A member sees only its own failures, and misses the logins that other members handle between those failures.
+/// A member's local count of prevented lockouts is unreliable. It sees only its own failed binds, and misses the logins
+/// that other members handle between them.
 #[test]
-fn a_member_without_a_share_of_the_cluster_lockout_count_does_not_add_its_local_count() {
+fn a_member_with_a_zero_share_of_the_clusters_prevented_lockouts_does_not_add_its_local_count() {
     let series = [
         (r#"bindproxy_cluster_joined{complete="true",bindproxy="corp",pod="0",instance="a"}"#, "1x5"),
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0x5"),

@@ -1,5 +1,5 @@
-//! Which series exist: those of the real proxy, those of the operator, and the few of Prometheus
-//! and kube-state-metrics that are used.
+//! Lists the Prometheus series that exist: those of the real proxy, those of the operator, and the few of Prometheus
+//! and kube-state-metrics that the alerts and the dashboard use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +46,8 @@ impl Exported {
     }
 
     /// Scrapes the real proxy. Every series exists from the start, so no login and no directory is needed. There are
-    /// two exceptions: the expiry of an upstream's certificate needs a handshake, and a member's problem needs a
-    /// missing member.
+    /// two exceptions: the expiry of an upstream's certificate needs a handshake, and the series that reports a problem
+    /// with a cluster member needs a missing member.
     fn by_the_proxy() -> Self {
         let nobody = Configuration::default().upstream("dc1", &Endpoint::tcp(ports::free_address()), "");
         let secured = nobody.clone().answering_when_down().start();
@@ -78,7 +78,7 @@ impl Exported {
         Self(all)
     }
 
-    /// Whether everything that an expression names exists.
+    /// Checks that every metric, label, and label value in a PromQL expression is exported.
     pub(crate) fn check(&self, expression: &Expression) -> Result<(), String> {
         let mut known: BTreeSet<&str> = SCRAPED.into();
         known.insert(DERIVED);

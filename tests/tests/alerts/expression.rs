@@ -6,7 +6,7 @@
 pub(crate) struct Selector {
     pub(crate) metric: String,
     pub(crate) matchers: Vec<Matcher>,
-    /// Whether it ends in `$selector`.
+    /// Whether the selector ends in the placeholder `$selector`, which restricts it to certain proxies.
     pub(crate) narrowed: bool,
 }
 
@@ -30,8 +30,8 @@ const LISTS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "grou
 const OPERATORS: [&str; 6] = ["and", "or", "unless", "bool", "offset", "atan2"];
 
 impl Expression {
-    /// Reads an expression. Every selector must have braces, so that a metric can be distinguished from a function and
-    /// can be narrowed.
+    /// Parses a PromQL expression. Every selector must have braces, so that a metric can be distinguished from a
+    /// function, and further label matchers can be added.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let mut found = Self::default();
         let mut rest = text.trim_start();
@@ -52,7 +52,7 @@ impl Expression {
         Ok(found)
     }
 
-    /// Reads a name and what belongs to it.
+    /// Parses an identifier in a PromQL expression, and the matchers or labels that follow it.
     fn name<'a>(&mut self, text: &'a str) -> Result<&'a str, String> {
         let (name, after) = split_name(text);
         let after = after.trim_start();
@@ -89,7 +89,7 @@ fn quoted(text: &str) -> Result<(&str, &str), String> {
     text[1..].split_once(quote).ok_or(format!("{text} has no end"))
 }
 
-/// Reads what stands between braces.
+/// Parses the label matchers between a selector's braces.
 fn matchers<'a>(metric: &str, inside: &'a str) -> Result<(Selector, &'a str), String> {
     let mut selector = Selector { metric: metric.to_owned(), matchers: Vec::new(), narrowed: false };
     let mut rest = inside.trim_start();

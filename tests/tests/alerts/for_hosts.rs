@@ -1,11 +1,11 @@
 //! Derives the alerts for hosts from the chart's `proxy-alerts.yaml`.
 //!
-//! Each alert is included, for each instance, unless it has the comment `kubernetes-only: REASON`. Comments of the form
-//! `hosts.KEY: VALUE` adapt it, and a repeated key adds a line:
+//! The file for hosts includes each alert of the chart, evaluated per instance, unless the alert has the comment
+//! `kubernetes-only: REASON`. Comments of the form `hosts.KEY: VALUE` adapt an alert, and a repeated key adds a line:
 //!
-//! - `name` and `for` keep what a release has published.
+//! - `name` and `for` keep the alert's name and duration as an earlier release published them.
 //! - `per: series` removes the aggregation, so that the alert keeps all labels of its target.
-//! - `expr`, `summary`, and `first` replace the expression, the summary, and the first step.
+//! - `expr`, `summary`, and `first` replace the expression, the summary, and the first troubleshooting step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -22,7 +22,7 @@ const RUNBOOKS: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/ru
 const REFRESH: &str = "BINDPROXY_REFRESH=1 cargo test --features slow --test alerts for_hosts::the_file";
 const KEYS: [&str; 6] = ["name", "for", "per", "expr", "summary", "first"];
 
-/// Scripts append rules to this file, so it has one group, which comes last.
+/// Scripts append rules to the generated alerts file, so it has a single rule group, which comes last.
 const HEADING: &str = "\
 # Alerts for proxies outside Kubernetes. Add this file to rule_files in prometheus.yml. If your job_name is not
 # bindproxy, change the job label below. If one job scrapes several clusters, give the targets of each cluster their own
@@ -153,7 +153,7 @@ fn released_alert_names_do_not_change() {
 }
 
 #[test]
-fn the_alerts_for_hosts_fire_and_stay_silent_as_their_cases_say() {
+fn the_alerts_for_hosts_fire_and_stay_silent_as_their_promtool_test_cases_expect() {
     promtool::require();
     let scratch = Scratch::new("alerts");
     scratch.write("alerts.yaml", fs::read_to_string(FILE).unwrap());

@@ -1,6 +1,6 @@
-//! The alerts, their runbooks and the dashboard: each alert fires and stays silent when it should,
-//! nothing asks for a metric that is not exported, and the dashboard shows true figures. Needs no cluster; the oracles
-//! are Prometheus with its `promtool`, the text that the real proxy exports, and the log of a real slapd.
+//! The alerts, their runbooks and the dashboard: each alert fires and stays silent when it should, nothing asks for a
+//! metric that is not exported, and the dashboard shows correct values. Needs no cluster; results are checked with
+//! Prometheus with its `promtool`, the text that the real proxy exports, and the log of a real slapd.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 

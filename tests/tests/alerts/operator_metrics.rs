@@ -1,4 +1,4 @@
-//! What the operator exports: metric, its own labels, and their values where they are a closed list.
+//! The operator's metrics, each with its own labels, and with the label values where there is a fixed set.
 
 /// A label and its values. An empty list means any value.
 type Label = (&'static str, &'static [&'static str]);

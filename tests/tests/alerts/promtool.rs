@@ -1,4 +1,4 @@
-//! Prometheus' checker of rules, configurations and cases.
+//! Runs `promtool`, which checks Prometheus rules and configurations, and runs test cases for rules.
 
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +16,7 @@ pub(crate) fn check_rules(directory: &Path, file: &str) {
     run(directory, &["check", "rules", file]);
 }
 
-/// Runs files of cases, in `directory`.
+/// Runs files of test cases for alert rules, in `directory`.
 pub(crate) fn test_rules(directory: &Path, files: &[String]) {
     let files = files.iter().map(String::as_str);
     run(directory, &["test", "rules"].into_iter().chain(files).collect::<Vec<_>>());

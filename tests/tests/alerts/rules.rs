@@ -1,4 +1,5 @@
-//! The rule files: what each rule must have, and that they stay valid however they are filled in.
+//! Tests of the alert rule files: what each rule must have, and that the files stay valid however their placeholders
+//! are filled in.
 
 use std::path::PathBuf;
 
@@ -32,7 +33,7 @@ pub(crate) fn text(file: &str) -> String {
     std::fs::read_to_string(folder().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
 }
 
-/// All rules of both files.
+/// All rules of the proxy's and the operator's alert files.
 pub(crate) fn all() -> Vec<Rule> {
     let mut rules = Vec::new();
     for file in FILES {
@@ -60,7 +61,8 @@ pub(crate) fn rules_of(file: &Value) -> Vec<Value> {
     groups.iter().flat_map(|group| group["rules"].as_array().expect("rules").clone()).collect()
 }
 
-/// Writes both rule files without selector and annotations, so that cases need to specify only the labels.
+/// Writes the proxy's and the operator's alert files without selector and annotations, so that test cases need to
+/// specify only the labels.
 pub(crate) fn write_bare(scratch: &Scratch) {
     for file in FILES {
         let mut rules = parse(&text(file).replace("$selector", ""));
@@ -69,18 +71,18 @@ pub(crate) fn write_bare(scratch: &Scratch) {
                 rule.as_object_mut().expect("a rule").remove("annotations");
             }
         }
-        // JSON is YAML.
+        // The rules can be written as JSON, because JSON is valid YAML.
         scratch.write(file, rules.to_string());
     }
 }
 
-/// Returns both rule files as filled in by the chart (no selector, for all BindProxies) or by the operator (for one
-/// BindProxy).
+/// Returns the proxy's and the operator's alert files as filled in by the chart (no selector, for all BindProxies) or
+/// by the operator (for one BindProxy).
 pub(crate) fn filled(selector: &str) -> [String; 2] {
     FILES.map(|file| text(file).replace("$selector", selector).replace("$runbookBaseURL", BASE))
 }
 
-/// Writes both rule files with this selector filled in.
+/// Writes the proxy's and the operator's alert files, with this label selector in place of `$selector`.
 pub(crate) fn write_filled(scratch: &Scratch, selector: &str) {
     for (file, text) in FILES.into_iter().zip(filled(selector)) {
         scratch.write(file, text);
@@ -103,7 +105,7 @@ fn rules_are_valid_however_the_placeholders_are_filled_in() {
 }
 
 #[test]
-fn each_rule_has_a_severity_a_first_step_and_a_runbook_link() {
+fn each_rule_has_a_severity_a_first_troubleshooting_step_and_a_runbook_link() {
     for Rule { file: _, alert, severity, expr: _, wait, annotations } in all() {
         assert!(alert.starts_with("BindProxy"), "{alert}");
         assert!(SEVERITIES.contains(&severity.as_str()), "{alert}: severity {severity:?}");
@@ -119,7 +121,7 @@ fn each_rule_has_a_severity_a_first_step_and_a_runbook_link() {
 }
 
 #[test]
-fn rules_use_only_exported_metrics_and_every_selector_can_be_narrowed() {
+fn rules_use_only_exported_metrics_and_every_selector_has_the_placeholder_for_more_labels() {
     let exported = Exported::by_everybody();
     for Rule { file, alert, expr, .. } in all() {
         let expression = Expression::parse(&expr).unwrap_or_else(|error| panic!("{alert}: {error}"));
@@ -135,7 +137,7 @@ fn rules_use_only_exported_metrics_and_every_selector_can_be_narrowed() {
 }
 
 #[test]
-fn only_the_operator_rules_use_operator_metrics_and_all_of_them_do() {
+fn a_rule_uses_operator_metrics_if_and_only_if_it_is_in_the_operator_alerts_file() {
     for Rule { file, alert, expr, .. } in all() {
         let of_operator = expr.contains("bindproxy_operator_");
         assert_eq!(of_operator, file == "operator-alerts.yaml", "{alert} is in {file}");

@@ -1,4 +1,4 @@
-//! `docs/runbooks`: a page for each alert and no other, all of the same form.
+//! Tests of `docs/runbooks`: each alert has a page, each page has an alert, and all pages have the same structure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -26,7 +26,7 @@ fn pages() -> BTreeMap<String, String> {
     pages.collect()
 }
 
-/// Returns each alert for hosts with the name of the page to which it links.
+/// Returns each alert for proxies outside Kubernetes, with the name of the runbook page to which it links.
 fn pages_for_hosts() -> Vec<(String, String)> {
     let file = rules::parse(without_kubernetes::ALERTS);
     let folder = format!("{SOURCES}docs/runbooks/");
@@ -57,7 +57,7 @@ fn alerts() -> BTreeMap<String, BTreeSet<String>> {
 }
 
 #[test]
-fn each_alert_for_hosts_links_to_a_page_and_is_in_the_index() {
+fn each_alert_for_hosts_links_to_a_runbook_page_and_is_in_the_runbook_index() {
     let pages = pages();
     let alerts = pages_for_hosts();
     assert!(alerts.len() >= 17, "{alerts:?}");
@@ -97,7 +97,7 @@ fn the_link_of_each_alert_leads_to_its_page() {
 }
 
 #[test]
-fn pages_have_the_same_form_and_the_severity_of_the_rule() {
+fn runbook_pages_have_the_same_structure_and_state_the_severity_of_their_alert() {
     let alerts = alerts();
     for (name, text) in pages().into_iter().filter(|(name, _)| name != "README") {
         assert!(text.starts_with(&format!("# {name}\n\n**Severity**: ")), "{name}: title");
@@ -110,7 +110,7 @@ fn pages_have_the_same_form_and_the_severity_of_the_rule() {
     }
 }
 
-/// Returns each query with the name of its page. Every page has one.
+/// Returns each PromQL query in the runbooks, with the name of its page. Every page has one.
 fn queries() -> Vec<(String, String)> {
     let mut queries = Vec::new();
     for (name, text) in pages().into_iter().filter(|(name, _)| name != "README") {
@@ -141,7 +141,7 @@ fn queries_use_only_exported_metrics() {
 }
 
 #[test]
-fn each_page_names_the_metric_of_its_alert_and_labels_that_it_has() {
+fn each_runbook_page_names_the_metric_of_its_alert_and_only_labels_that_exist() {
     let (exported, pages) = (Exported::by_everybody(), pages());
     for rules::Rule { alert, expr, .. } in rules::all() {
         let (_, rest) = pages[&alert].split_once("**Metric**: ").unwrap_or_else(|| panic!("{alert} names no metric"));

@@ -44,7 +44,7 @@ fn pods(proxy: &Proxy) -> Value {
 }
 
 #[test]
-fn the_proxy_gets_its_labels_its_alerts_fire_and_every_query_of_the_dashboard_can_be_evaluated() {
+fn a_scraped_proxy_gets_its_labels_its_alerts_fire_and_every_dashboard_query_can_be_evaluated() {
     let hasty: Vec<String> = rules::filled("").iter().map(|rules| hasty(rules)).collect();
     let prometheus = Prometheus::start(&hasty);
     let proxy = proxy();

@@ -16,7 +16,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 pub(crate) const ALERTS: &str = include_str!("../../../deploy/examples/prometheus/alerts.yaml");
 
 #[test]
-fn only_a_proxy_that_enforces_under_a_known_policy_is_reported_as_not_safe() {
+fn the_lockout_risk_alert_does_not_fire_in_shadow_mode_or_without_a_known_lockout_policy() {
     let basis = || Configuration::in_front_of(&Endpoint::tcp(ports::free_address()));
     let under = |threshold: u32| {
         basis().section("lockoutPolicy", &format!("maxFailures: {threshold}, windowSeconds: 600, lockoutSeconds: 600"))
@@ -97,7 +97,7 @@ scrape_configs: [{{job_name: bindproxy, static_configs: [{{targets: ['{}']}}]}}]
     let fires =
         || !prometheus.query(r#"ALERTS{alertname="BindproxyStateFileNotWritten",alertstate="firing"}"#).is_empty();
 
-    // This fails every write as a full disk does.
+    // An obstacle at the path of the temporary state file makes every write fail, as a full disk would.
     let obstacle = files.join("failures.new");
     wait::until_true("a moment without a write", PATIENCE, || std::fs::create_dir(&obstacle).is_ok());
     assert_eq!(login(&proxy.endpoint(), &slapd.add_user("full-disk", "right"), "stale"), 49);

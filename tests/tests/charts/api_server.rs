@@ -80,7 +80,8 @@ impl Server {
         }
     }
 
-    /// Whether `account` may do each of verb, resource and namespace.
+    /// Returns, for each combination of verb, resource and namespace, whether the service account `account` is allowed
+    /// it.
     fn allowed(&self, account: &str, asked: &[(&str, &str, &str)]) -> Vec<bool> {
         let reviews: Vec<Value> = asked
             .iter()
@@ -90,7 +91,7 @@ impl Server {
             })
             .collect();
         let list = json!({"apiVersion": "v1", "kind": "List", "items": reviews});
-        // The answers come one after the other, not as a list.
+        // kubectl prints the JSON answers one after the other, not as a list.
         let answers = self.kubectl(&["create", "-o", "json", "-f", "-"], &list.to_string()).unwrap();
         let items: Vec<Value> = serde_json::Deserializer::from_str(&answers).into_iter().map(Result::unwrap).collect();
         assert_eq!(items.len(), asked.len());
@@ -108,7 +109,7 @@ impl Drop for Server {
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn the_api_server_accepts_every_object() {
+fn the_api_server_accepts_every_object_that_the_charts_render() {
     let mut server = Server::new();
     // Objects go to this test's namespaces. Third-party kinds may be missing in this cluster.
     let namespace = server.namespace("charts", &["pod-security.kubernetes.io/enforce=restricted"]);
@@ -193,7 +194,7 @@ pub(crate) fn injecting(server: &mut Server, name: &str) -> String {
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn the_policy_injects_once_and_only_if_the_namespace_and_the_pod_are_labeled() {
+fn the_sidecar_is_injected_once_and_only_if_the_namespace_and_the_pod_are_labeled() {
     let mut server = Server::new();
     let enabled = injecting(&mut server, "inject");
     let labelled = server.namespace("inject", &[&enabled, "pod-security.kubernetes.io/enforce=restricted"]);
@@ -295,7 +296,7 @@ const RIGHTS: [(&str, &str, bool); 29] = [
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn the_operator_has_the_listed_rights_and_only_in_its_namespaces() {
+fn the_operator_has_the_expected_rbac_permissions_and_only_in_its_watched_namespaces() {
     let mut server = Server::new();
     let (watched, other, home) =
         (server.namespace("watched", &[]), server.namespace("unwatched", &[]), server.namespace("home", &[]));

@@ -108,7 +108,7 @@ fn the_crd_can_be_installed_first_and_stays_owned_by_its_release() {
         run("uninstall", "definition", None, &[]);
         assert_eq!(bind_proxy(), before);
 
-        // The CRD's release is gone. The notes say how another release can adopt it.
+        // The Helm release of the CRD is gone. The chart's notes say how another release can adopt the CRD.
         let command =
             notes.lines().find(|line| line.starts_with("kubectl annotate crd")).expect("a command in the notes");
         let words: Vec<&str> = command.split_whitespace().skip(1).collect();

@@ -28,7 +28,7 @@ fn as_dependencies(helm: Helm, values: &Value) -> Vec<Value> {
 }
 
 #[test]
-fn names_and_labels_are_valid_and_a_bind_proxy_may_have_relays_only() {
+fn charts_as_dependencies_render_valid_names_and_labels_and_accept_a_proxy_with_only_tcp_relays() {
     let relays_only = json!({
         "listeners": [{"name": "smtp", "port": 25, "relay": "mail"}],
         "relays": [{"name": "mail", "targets": [{"name": "mx1", "host": "mx1.corp.example", "port": 25}]}],
@@ -56,7 +56,7 @@ fn names_and_labels_are_valid_and_a_bind_proxy_may_have_relays_only() {
 }
 
 #[test]
-fn a_dependency_condition_disables_a_chart() {
+fn a_parent_chart_can_disable_the_operator_chart_with_a_dependency_condition() {
     let objects = as_dependencies(Helm::Four, &json!({"ldapProxy": {"enabled": false}}));
     assert_eq!(objects.iter().map(|object| &object["kind"]).collect::<Vec<_>>(), ["CustomResourceDefinition"]);
 }

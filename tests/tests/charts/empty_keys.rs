@@ -1,4 +1,4 @@
-//! A key without a value, as when all lines below it are commented out.
+//! Tests of Helm values files with a key that has no value, as when all lines below it are commented out.
 
 use bindproxy_tests::scratch::Scratch;
 use serde_json::{Value, json};
@@ -12,8 +12,8 @@ fn read(chart: Chart, file: &str) -> Value {
     serde_saphyr::from_str(&std::fs::read_to_string(chart.folder().join(file)).unwrap()).unwrap()
 }
 
-/// Returns values in which every key at this depth is empty, or left out. Their sections are enabled, so that they are
-/// rendered, unless they need a CRD.
+/// Returns Helm values in which every key at this depth is empty, or left out. The sections with those keys are enabled
+/// so that they are rendered, unless they need a CRD.
 fn emptied(defaults: &Value, depth: usize, is_empty: bool) -> Value {
     let mut values = json!({});
     for (key, default) in defaults.as_object().unwrap().iter().filter(|(key, _)| !PASSED_ON.contains(&key.as_str())) {
@@ -44,7 +44,7 @@ fn a_key_without_a_value_has_its_default() {
 }
 
 #[test]
-fn null_removes_a_default_of_the_pod() {
+fn a_null_value_removes_a_default_setting_of_the_operator_pod() {
     let rendered =
         objects(&Helm::Four.template(Chart::Operator, &["--set", "resources.limits=null,nodeSelector=null"]).unwrap());
     let pod = &only(&rendered, "Deployment")["spec"]["template"]["spec"];
@@ -52,7 +52,7 @@ fn null_removes_a_default_of_the_pod() {
 }
 
 #[test]
-fn the_templates_have_the_present_defaults() {
+fn the_copy_of_the_default_values_that_templates_read_matches_values_yaml() {
     let [copy, original] = ["files/defaults.yaml", "values.yaml"].map(|file| read(Chart::Operator, file));
     assert_eq!(copy, original, "run `make generate`");
 }

@@ -54,7 +54,7 @@ fn the_charts_have_the_version_of_the_program() {
 
 /// Artifact Hub lists the images from the annotation, because it cannot see the image of the proxies in the manifests.
 #[test]
-fn the_images_in_the_metadata_are_the_default_ones() {
+fn the_images_in_the_chart_metadata_are_the_default_ones() {
     let read = |name: &str| -> serde_json::Value {
         let text = std::fs::read_to_string(Chart::Operator.folder().join(name)).unwrap();
         serde_saphyr::from_str(&text).unwrap()

@@ -11,7 +11,7 @@ const APIS: [&str; 2] = ["bindproxy.io/v1alpha1/BindProxy", "admissionregistrati
 /// The Kubernetes version that the charts are rendered for.
 const KUBERNETES: &str = "1.36.2";
 
-/// The release in every rendering.
+/// The Helm release name with which the tests render the charts.
 pub(crate) const RELEASE: &str = "bp";
 
 /// The release's namespace in every rendering.
@@ -43,7 +43,7 @@ impl Chart {
     }
 }
 
-/// A major version of Helm. Both are in use, and they differ in more than their names.
+/// A major version of Helm. Versions 3 and 4 are both in use, and they behave differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Helm {
     Four,
@@ -121,12 +121,12 @@ pub(crate) fn program(variable: &str, name: &str) -> PathBuf {
     }
 }
 
-/// The repository.
+/// The root folder of the repository.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// A path as an argument.
+/// Converts a path to a command line argument.
 pub(crate) fn path(path: &Path) -> &str {
     path.to_str().unwrap()
 }
@@ -140,7 +140,7 @@ pub(crate) fn value_files() -> Vec<PathBuf> {
     files
 }
 
-/// The objects of a rendering.
+/// Parses the Kubernetes objects in Helm's output.
 pub(crate) fn objects(manifests: &str) -> Vec<Value> {
     documents(manifests)
         .iter()

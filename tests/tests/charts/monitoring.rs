@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use crate::helm::{Chart, Helm, objects, of_kind, only};
 
-/// The objects with each of `sets`; `--group/version/kind` is a kind that the cluster has.
+/// Renders the chart with a `--set` for each of `sets`. An item of the form `--group/version/kind` instead declares a
+/// kind that the cluster has.
 fn rendered(sets: &[&str]) -> Result<Vec<Value>, String> {
     let mut arguments = Vec::new();
     for set in sets {
@@ -65,7 +66,7 @@ fn the_rendered_dashboard_equals_the_committed_file() {
 }
 
 #[test]
-fn render_mode_decides_whether_a_missing_kind_is_skipped_rendered_or_an_error() {
+fn the_render_mode_value_decides_if_an_object_without_its_crd_is_skipped_rendered_or_an_error() {
     for (value, kind) in [
         ("metrics.podMonitor", "PodMonitor"),
         ("metrics.serviceMonitor", "ServiceMonitor"),
@@ -83,7 +84,7 @@ fn render_mode_decides_whether_a_missing_kind_is_skipped_rendered_or_an_error() 
     }
 }
 
-/// Otherwise kube-prometheus-stack scrapes the operator, and no proxy.
+/// If the two PodMonitors had different labels, kube-prometheus-stack would scrape the operator, but no proxy.
 #[test]
 fn the_manual_gives_both_pod_monitors_the_same_labels() {
     let page = fs::read_to_string(crate::helm::root().join("docs/operations-kubernetes.md")).unwrap();

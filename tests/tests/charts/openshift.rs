@@ -1,5 +1,6 @@
-//! OpenShift does not run here. A ValidatingAdmissionPolicy imitates its rule for IDs: the constraint restricted-v2
-//! fills in those that a pod leaves out, and refuses those outside the range of the namespace.
+//! These tests have no real OpenShift. A ValidatingAdmissionPolicy imitates its rule for user and group IDs: the
+//! security context constraint restricted-v2 fills in the IDs that a pod leaves out, and rejects those outside the
+//! namespace's range.
 
 use bindproxy_tests::wait;
 use serde_json::{Value, json};
@@ -10,7 +11,8 @@ use crate::helm::{Chart, Helm, objects, only, root};
 const FIRST_ID: i64 = 1_000_680_000;
 const REFUSAL: &str = "must be in the range of the namespace";
 
-/// Installs the rule, and returns the label that enables it in a namespace.
+/// Installs the imitation of OpenShift's rule for user and group IDs, and returns the label that enables it in a
+/// namespace.
 fn demanding_the_range(server: &mut Server, name: &str) -> String {
     let name = format!("{name}-{}", std::process::id());
     let in_range =
@@ -35,7 +37,7 @@ fn demanding_the_range(server: &mut Server, name: &str) -> String {
     format!("{name}=enabled")
 }
 
-/// Returns a namespace with these further labels, once the rule holds there.
+/// Returns a namespace with these further labels, once OpenShift's rule for user and group IDs is enforced there.
 fn namespace_with_range(server: &mut Server, name: &str, labels: &[&str]) -> String {
     let range = demanding_the_range(server, name);
     let namespace =
@@ -48,7 +50,7 @@ fn namespace_with_range(server: &mut Server, name: &str, labels: &[&str]) -> Str
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn operator_proxies_and_sidecars_are_admitted() {
+fn operator_proxy_and_sidecar_pods_are_admitted_under_the_openshift_rule_for_user_ids() {
     let mut server = Server::new();
     let namespace = namespace_with_range(&mut server, "range", &[]);
 
@@ -70,7 +72,7 @@ fn operator_proxies_and_sidecars_are_admitted() {
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn an_injected_sidecar_is_admitted() {
+fn an_injected_sidecar_is_admitted_under_the_openshift_rule_for_user_ids() {
     let mut server = Server::new();
     let inject = injecting(&mut server, "inject-range");
     let namespace = namespace_with_range(&mut server, "range-injected", &[&inject]);

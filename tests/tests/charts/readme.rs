@@ -91,7 +91,7 @@ fn names(schema: &Value, definitions: &Value, prefix: &str, into: &mut Vec<Strin
 }
 
 #[test]
-fn every_value_of_the_schema_is_described_and_every_map_is_closed() {
+fn the_schema_and_values_yaml_have_the_same_values_and_every_map_rejects_unknown_keys() {
     for chart in Chart::ALL {
         let values = std::fs::read_to_string(chart.folder().join("values.yaml")).unwrap();
         let (rows, _) = rows(&values);
@@ -99,8 +99,8 @@ fn every_value_of_the_schema_is_described_and_every_map_is_closed() {
         let schema: Value = serde_json::from_str(&text).unwrap();
         let mut known = Vec::new();
         names(&schema, &schema["definitions"], "", &mut known);
-        // Helm itself adds `global`, and a parent chart adds `enabled`, for which a default would override the parent's
-        // tags.
+        // Two values are not in `values.yaml`. Helm itself adds `global`. A parent chart adds `enabled`, and a default
+        // for it would override the parent's tags.
         for name in known.iter().filter(|name| !["global", "enabled"].contains(&name.as_str())) {
             let described = rows.iter().any(|row| name == &row.name || name.starts_with(&format!("{}.", row.name)));
             assert!(described, "{name} is in the schema of {}, but not in values.yaml", chart.name());

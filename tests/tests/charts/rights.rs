@@ -34,14 +34,14 @@ fn rights(objects: &[Value], kind: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn secrets_are_created_and_never_read() {
+fn the_operator_may_create_secrets_but_never_read_them() {
     for sets in [&[][..], &["watchNamespaces={mail}"]] {
         let objects = rendered(sets);
         let all: BTreeSet<String> = ["Role", "ClusterRole"].iter().flat_map(|kind| rights(&objects, kind)).collect();
         let secrets: Vec<&String> = all.iter().filter(|right| right.contains("secrets")).collect();
         assert_eq!(secrets, ["/secrets create"]);
         assert!(all.iter().all(|right| !right.contains('*')), "a wildcard: {all:?}");
-        // These would let the operator escalate its own privileges.
+        // RBAC rules with these words would let the operator escalate its own privileges.
         for word in ["rbac.authorization.k8s.io", "escalate", "bind", "impersonate", "serviceaccounts/token", "exec"] {
             assert!(all.iter().all(|right| !right.split([' ', '/']).any(|part| part == word)), "{word}: {all:?}");
         }
@@ -55,8 +55,8 @@ fn with_watch_namespaces_no_permission_is_cluster_wide() {
     for kind in ["ClusterRole", "ClusterRoleBinding"] {
         assert_eq!(of_kind(&objects, kind), Vec::<&Value>::new());
     }
-    // The same permissions as the cluster-wide ones, in exactly these namespaces, plus the Lease in the operator's own
-    // namespace.
+    // With `watchNamespaces`, the operator gets the otherwise cluster-wide permissions in exactly those namespaces,
+    // plus the leader election Lease in its own namespace.
     let cluster_wide = rights(&rendered(&[]), "ClusterRole");
     for namespace in ["mail", "wiki"] {
         let here: Vec<Value> =
@@ -74,7 +74,7 @@ fn with_watch_namespaces_no_permission_is_cluster_wide() {
 #[test]
 fn disabling_an_rbac_value_removes_its_permissions() {
     let all = rights(&rendered(&[]), "ClusterRole");
-    // RBAC cannot express the last value, so the operator enforces it itself.
+    // RBAC cannot express the value `externalServices`, so the operator enforces it itself.
     for (value, groups) in [
         ("monitoring", &["monitoring.coreos.com"][..]),
         ("certManager", &["cert-manager.io"]),
@@ -103,7 +103,7 @@ fn every_rbac_rule_states_its_reason() {
         for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.trim_start().starts_with("- apiGroups: [")) {
             let admission = lines[..at].iter().rev().take(2).any(|line| line.trim() == "resourceRules:");
             let commented = lines[at - 1].trim_start().starts_with('#');
-            // The second rule on leases shares the reason of the first.
+            // The second RBAC rule on Leases shares the comment that gives the reason for the first.
             let shared = line.contains("coordination.k8s.io") && lines[at - 1].contains("create");
             assert!(admission || commented || shared, "no reason above `{line}`");
         }

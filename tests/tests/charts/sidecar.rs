@@ -11,7 +11,8 @@ fn rendered(sets: &[&str]) -> Vec<Value> {
     objects(&Helm::Four.template(Chart::Operator, &arguments).unwrap_or_else(|error| panic!("{error}")))
 }
 
-/// The container inside of the policy's expression. Without its `dyn()` a CEL literal is JSON.
+/// Returns the sidecar container from the injection policy's CEL expression. Without its `dyn()` calls, a CEL literal
+/// is JSON.
 fn container(objects: &[Value]) -> Value {
     let policy = only(objects, "MutatingAdmissionPolicy");
     let expression = policy["spec"]["mutations"][0]["jsonPatch"]["expression"].as_str().unwrap();
@@ -41,7 +42,7 @@ fn assert_within(part: &Value, whole: &Value, at: &str) {
 }
 
 #[test]
-fn the_documented_sidecar_is_the_injected_one() {
+fn the_sidecar_in_the_example_manifests_matches_the_injected_one() {
     let example = |name| objects(&std::fs::read_to_string(root().join("deploy/examples").join(name)).unwrap());
     let lone = only(&example("kubernetes/sidecar.yaml"), "Pod")["spec"]["initContainers"][0].clone();
     assert_within(&lone, &container(&rendered(&[])), "initContainers[0]");
@@ -56,7 +57,7 @@ fn the_documented_sidecar_is_the_injected_one() {
 }
 
 #[test]
-fn the_sidecar_follows_the_values() {
+fn the_injected_sidecar_is_configured_by_the_chart_values() {
     let own = container(&rendered(&["proxyImage.tag=v1,proxyImage.pullPolicy=Never"]));
     assert_eq!((&own["image"], &own["imagePullPolicy"]), (&json!("ghcr.io/bindproxy/bindproxy:v1"), &json!("Never")));
     let other = container(&rendered(&[
@@ -81,7 +82,7 @@ fn the_sidecar_follows_the_values() {
 }
 
 #[test]
-fn the_policy_uses_the_beta_api_only_where_there_is_no_other() {
+fn the_injection_policy_uses_the_beta_api_only_if_the_cluster_lacks_the_stable_one() {
     let [stable, beta] = ["admissionregistration.k8s.io/v1", "admissionregistration.k8s.io/v1beta1"];
     for helm in Helm::ALL {
         for (served, expected) in [(&[beta][..], beta), (&[beta, stable], stable)] {

@@ -23,7 +23,7 @@ fn cut(document: &str) -> String {
     }
 }
 
-/// A rendering as it is committed. Both Helm versions must agree on it.
+/// Renders a chart in the form of its committed snapshot. Both Helm versions must give the same result.
 fn snapshot(chart: Chart, arguments: &[&str]) -> String {
     let [four, three] = Helm::ALL.map(|helm| {
         let manifests = helm.template(chart, arguments).unwrap_or_else(|error| panic!("{helm:?}: {error}"));

@@ -1,4 +1,4 @@
-//! The operator's own pods, the pods of `helm test`, and what the notes say after an install.
+//! The operator's own pods, the pods of `helm test`, and what Helm's notes say after an install.
 
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ fn argument(objects: &[Value], name: &str) -> Option<String> {
 }
 
 #[test]
-fn images_are_what_the_values_say() {
+fn the_chart_values_set_the_operator_and_proxy_images() {
     let objects = set(&[
         "image.repository=example.org/o,image.tag=v7,image.pullPolicy=Never",
         "proxyImage.repository=example.org/p,proxyImage.tag=,proxyImage.pullPolicy=Always",
@@ -45,14 +45,14 @@ fn images_are_what_the_values_say() {
 }
 
 #[test]
-fn arguments_follow_the_values() {
+fn the_chart_values_set_the_command_line_arguments_of_the_operator() {
     assert_eq!(argument(&set(&[]), "address").as_deref(), Some("[::]:9390"), "probes may come over IPv6");
     let objects = set(&["watchNamespaces={mail,wiki}", "metrics.bindAddress=0.0.0.0", "metrics.port=9000"]);
     assert_eq!(argument(&objects, "watch-namespaces").as_deref(), Some("mail,wiki"));
     assert_eq!(argument(&objects, "address").as_deref(), Some("0.0.0.0:9000"));
     assert_eq!(container(&objects)["ports"][0]["containerPort"], 9000);
     assert_eq!(argument(&set(&[]), "watch-namespaces"), None);
-    // The Role names the Lease that the operator is told to take.
+    // The Role must name the leader election Lease that the operator is told to use.
     let objects = set(&["fullnameOverride=other"]);
     assert_eq!(argument(&objects, "lease-name").as_deref(), Some("other"));
     assert_eq!(only(&objects, "Role")["rules"][1]["resourceNames"], json!(["other"]));
@@ -81,7 +81,7 @@ fn restricted(pod: &Value) {
 }
 
 #[test]
-fn every_pod_is_restricted() {
+fn every_pod_of_the_chart_meets_the_restricted_pod_security_profile() {
     for values in value_files() {
         let objects = rendered(&["-f", path(&values)]);
         let operator = &only(&objects, "Deployment")["spec"]["template"]["spec"];
@@ -119,7 +119,7 @@ fn selectors_match_the_pods_even_with_custom_common_labels() {
 }
 
 #[test]
-fn crds_keep_controls_the_resource_policy_annotation() {
+fn the_crds_keep_value_controls_the_helm_resource_policy_annotation() {
     for chart in Chart::ALL {
         let crd = |arguments: &[&str]| {
             let objects = objects(&Helm::Four.template(chart, arguments).unwrap());
@@ -128,7 +128,7 @@ fn crds_keep_controls_the_resource_policy_annotation() {
         assert_eq!(crd(&[])["metadata"]["annotations"]["helm.sh/resource-policy"], "keep");
         let loose = crd(&["--set", "crds.keep=false"]);
         assert_eq!(loose["metadata"]["annotations"]["helm.sh/resource-policy"], Value::Null);
-        // The template adds to the manifest and changes nothing of it.
+        // The chart's template may add to the CRD manifest, but must change nothing in it.
         let manifest = std::fs::read_to_string(chart.folder().join("manifests/bindproxies.yaml")).unwrap();
         let manifest: Value = serde_saphyr::from_str(&manifest).unwrap();
         assert_eq!(loose["spec"], manifest["spec"]);
@@ -158,7 +158,7 @@ fn helm_test_checks_every_proxy_whose_certificate_it_can_verify() {
 }
 
 #[test]
-fn helm_test_leaves_out_only_the_listeners_that_need_a_proxy_header() {
+fn helm_test_leaves_out_only_the_listeners_that_need_a_proxy_protocol_header() {
     for (proxy_protocol, pods) in [
         (json!({"mode": "Disabled"}), 1),
         (json!({"trustedCIDRs": ["10.0.0.0/8"]}), 1),
@@ -188,7 +188,7 @@ pub(crate) fn notes() -> (String, Value) {
 }
 
 #[test]
-fn the_notes_name_the_next_three_commands() {
+fn the_install_notes_give_the_commands_to_wait_for_a_proxy_forward_its_port_and_log_in() {
     let (notes, example) = notes();
     assert_eq!(example["kind"], "BindProxy");
     assert_eq!(example["metadata"]["namespace"], "mail");
@@ -204,7 +204,7 @@ fn the_notes_name_the_next_three_commands() {
 }
 
 #[test]
-fn the_notes_explain_account_state_tracking_and_sidecars_from_a_bind_proxy() {
+fn the_install_notes_explain_the_service_account_secret_and_sidecar_mode() {
     let (notes, example) = notes();
     let secret = example["spec"]["directory"]["credentialsSecretRef"]["name"].as_str().unwrap();
     for part in

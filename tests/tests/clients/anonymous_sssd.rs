@@ -19,7 +19,7 @@ use crate::sssd_outages::{RIGHT, USER, start};
 /// With its only address failing, sssd would otherwise stay offline for up to 90 s.
 const SOON_ONLINE: &str = "offline_timeout = 5\noffline_timeout_random_offset = 0";
 
-/// Once it is set, only the rootDSE and anonymous binds are answered.
+/// Simulates a hanging database. Once the flag is set, only the rootDSE and anonymous binds are answered.
 #[derive(Default)]
 struct HangingDatabase(AtomicBool);
 
@@ -48,8 +48,9 @@ fn proxy(primary: &Endpoint, standby: &Slapd) -> Proxy {
     proxy
 }
 
-/// Starts sssd during the fault. For a user that it has cached, it would sometimes send only the bind, which can test
-/// the standby by itself. Each time that it comes online, it first searches for sudo rules, of which there are none.
+/// Starts sssd while the primary's database is failing, and asserts that it reaches the standby. For a cached user, a
+/// running sssd would sometimes send only the bind, which could test the standby by itself. Each time that sssd comes
+/// online, it first searches for sudo rules, of which there are none.
 fn assert_reaches(standby: &Slapd, proxy: &Proxy) {
     let sssd = start(proxy, &["ldap_default_", "timeout"], SOON_ONLINE);
     let watch = Stopwatch::start();

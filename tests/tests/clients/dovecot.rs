@@ -130,7 +130,7 @@ pub(crate) fn require_packages() {
 }
 
 #[test]
-fn a_spray_locks_no_account_and_does_not_reach_accounts_that_never_logged_in() {
+fn password_spraying_locks_no_account_and_is_not_forwarded_for_accounts_that_never_logged_in() {
     require_packages();
     let site = Site::start(Settings::default());
     site.slapd.add_user("dovecot", SERVICE_PASSWORD);

@@ -1,5 +1,6 @@
-//! Real programs at their default timeouts, while the primary fails beside a healthy standby. Each program has the
-//! addresses of two proxies. A second instance, its twin, has the addresses of both servers instead.
+//! Tests real client programs with their default timeouts, while the primary server fails and the standby stays
+//! healthy. Each program has the addresses of two proxies. For comparison, a second instance has the addresses of both
+//! servers instead.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -24,7 +25,7 @@ use crate::sssd::{self, Sssd};
 
 const USER: &str = "unixuser";
 const RIGHT: &str = "right";
-/// One login begins every second after the fault, for this many seconds.
+/// One login begins every second after the primary has failed, for this many seconds.
 const LOGINS: u32 = 45;
 /// A person does not wait longer for a login, so a slower one is lost too.
 const PERSON_WAITS: Duration = Duration::from_secs(15);
@@ -34,7 +35,7 @@ const PROMISE: usize = 30;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Program {
     Sssd,
-    /// With the first address alone, and the `offline_timeout` of its page.
+    /// sssd with only the first proxy's address, and with the `offline_timeout` from its page in the manual.
     SssdAtOneAddress,
     Nslcd,
     Dovecot,
@@ -80,7 +81,7 @@ impl Program {
             Self::Apache => {
                 let hosts = format!("{first} {}", addresses[1].socket_address());
                 let settings = Page::read("apache.md").settings_for(apache::INTRODUCTION, &hosts, ca_file);
-                // With its cache, only the first login would reach the directory.
+                // Disable Apache's LDAP cache. With it, only the first login would reach the directory.
                 let apache = Apache::configured(&settings, "LDAPCacheEntries 0");
                 Box::new(move || apache.get(USER, RIGHT) == "200")
             }
@@ -165,7 +166,7 @@ impl Site {
                 }
                 sleep(Duration::from_secs(1));
             }
-            // The logins that still hang must not succeed because of the repair.
+            // Wait before repairing the primary, so that logins that still hang do not succeed because of the repair.
             let waiting = Stopwatch::start();
             while begun.iter().flatten().any(|login| !login.is_finished()) && !waiting.has_reached(PERSON_WAITS) {
                 sleep(Duration::from_millis(100));
@@ -194,7 +195,7 @@ pub(crate) fn address(server: &Slapd, forwarder: &Forwarder) -> Endpoint {
     Endpoint { server_name: direct.server_name, ..secured }
 }
 
-/// Returns the seconds after the fault from which no login was lost.
+/// Returns the number of seconds after the primary's failure from which no login was lost.
 fn served_again(lost: &[bool]) -> usize {
     lost.iter().rposition(|is_lost| *is_lost).map_or(0, |last| last + 1)
 }
@@ -213,7 +214,7 @@ fn sssd_does_not_go_offline_when_the_primary_is_frozen() {
     let mut site = Site::start();
     let clients = [site.through_proxies(Program::Sssd)];
     let [lost] = site.suffer(Fault::Frozen, &clients);
-    // A busy machine can make the first few logins too slow. Going offline costs about 30.
+    // A busy machine can make the first few logins too slow. If sssd went offline, about 30 logins would be lost.
     assert!(lost.iter().filter(|is_lost| **is_lost).count() <= 10, "lost: {}", in_words(&lost));
 }
 

@@ -18,7 +18,7 @@ use crate::page::{Page, SERVICE_PASSWORD, find_device};
 const STOCK: &str = "/etc/freeradius/3.0";
 pub(crate) const PROGRAMS: [&str; 4] =
     ["/usr/sbin/freeradius", "/usr/lib/freeradius/rlm_ldap.so", "/usr/bin/radclient", "/usr/bin/eapol_test"];
-/// The address that the page gives to `eapol_test`, as the log shows it.
+/// The MAC address that the manual's page gives to `eapol_test`, as the FreeRADIUS log shows it.
 const PHONE: &str = "AC-DE-48-00-11-22";
 
 #[derive(Clone, Copy)]
@@ -38,7 +38,7 @@ impl FreeRadius {
         Self::start_with(page, front, |_, _| ())
     }
 
-    /// Lets `prepare` make further changes to the copy of the configuration, and to the command.
+    /// Starts FreeRADIUS. `prepare` can make further changes to the copy of its configuration, and to its command line.
     pub(crate) fn start_with(page: &Page, front: &Endpoint, prepare: impl FnOnce(&Scratch, &mut Command)) -> Self {
         let scratch = Scratch::new("freeradius");
         let port = ports::free();
@@ -71,7 +71,8 @@ impl FreeRadius {
         };
         let (status, output) =
             process::outcome(Command::new("sh").args(["-c", &command]).current_dir(self.scratch.path()));
-        // Both clients also fail if no answer comes, which is not a refusal.
+        // The RADIUS test clients exit with an error on a timeout as well as on a rejection, so the two must be told
+        // apart.
         let answer = match (method, status.success()) {
             (Method::Pap, true) => "Received Access-Accept",
             (Method::Pap, false) => "Received Access-Reject",
@@ -106,7 +107,8 @@ fn follow(page: &Page, front: &Endpoint, copy: &Scratch) {
     }
 }
 
-/// Keeps the server in the folder of the copy, on one port of the loopback address, and under the user of the test.
+/// Restricts FreeRADIUS to the folder with the copied configuration, to one port of the loopback address, and to the
+/// test's Unix user.
 fn isolate(copy: &Scratch, port: u16) {
     let folder = copy.path().display();
     ConfigFile::edit(&copy.join("radiusd.conf"), |file| {
@@ -124,7 +126,8 @@ fn isolate(copy: &Scratch, port: u16) {
 
 fn a_stale_password_counts_once_and_the_hint_finds_the_device(method: Method, user: &str) {
     packages::require(&PROGRAMS);
-    // Not the shared slapd: both tests add the service account that the page names.
+    // Use a separate slapd, because the PAP and EAP-TTLS tests both add the service account that the manual's page
+    // names.
     let slapd = Slapd::start(&Settings::default());
     let page = Page::read("freeradius.md");
     slapd.add_user("freeradius", SERVICE_PASSWORD);
@@ -144,12 +147,13 @@ fn a_stale_password_counts_once_and_the_hint_finds_the_device(method: Method, us
 }
 
 #[test]
-fn with_pap_a_stale_password_counts_once_and_the_hint_finds_the_device() {
+fn with_pap_a_stale_password_counts_once_and_the_suggested_log_search_finds_the_device() {
     a_stale_password_counts_once_and_the_hint_finds_the_device(Method::Pap, "vpnuser");
 }
 
-/// Outside the tunnel the phone calls itself `anonymous`, so the hint matches only lines from inside.
+/// Outside the TLS tunnel, the phone calls itself `anonymous`. So the log search that the proxy suggests matches only
+/// lines from inside the tunnel.
 #[test]
-fn with_eap_ttls_a_stale_password_counts_once_and_the_hint_finds_the_device() {
+fn with_eap_ttls_a_stale_password_counts_once_and_the_suggested_log_search_finds_the_device() {
     a_stale_password_counts_once_and_the_hint_finds_the_device(Method::EapTtls, "wifiuser");
 }

@@ -40,7 +40,7 @@ impl Application {
 }
 
 #[test]
-fn a_pool_of_ten_sorts_pages_and_reads_20_megabytes() {
+fn a_jndi_pool_of_ten_connections_can_sort_page_and_read_20_megabytes_through_the_proxy() {
     packages::require(&[JAVA]);
     let settings = Settings { sorts: true, entries: slapd::listed_people(1_000, 20_000), ..Settings::default() };
     let slapd = Slapd::start(&settings);

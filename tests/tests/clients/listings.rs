@@ -41,7 +41,8 @@ cursor.execute("select count(*) from pg_roles where rolname like 'listed-%'")
 print(cursor.fetchone()[0])
 "#;
 
-/// Once it is armed, it withholds the end of each listing, so that the fault comes in the middle.
+/// Once activated, this script withholds the end of each search result, so that the server fails in the middle of a
+/// listing.
 #[derive(Default)]
 struct Stall {
     is_armed: AtomicBool,
@@ -74,7 +75,7 @@ struct Programs {
 
 #[derive(Debug, PartialEq, Eq)]
 struct Outcome {
-    /// `None` if ldap3 has raised an exception.
+    /// The number of users that ldap3 has listed. `None` if it has raised an exception.
     counted_by_ldap3: Option<usize>,
     has_synchronized: bool,
     roles: usize,
@@ -105,7 +106,7 @@ impl Programs {
         programs
     }
 
-    /// Runs both programs, and calls `meanwhile`.
+    /// Runs ldap3 and pgldapsync, and calls `meanwhile` while they run.
     fn run(&self, meanwhile: impl FnOnce()) -> Outcome {
         let python = |script| {
             let mut command = Command::new("timeout");
@@ -176,12 +177,13 @@ fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_primary_crashes() {
 
 #[test]
 fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_primary_pauses() {
-    // A frozen slapd would make the front close its connections after a while.
+    // Drop the traffic instead of freezing slapd. With a frozen slapd, the test's scripted `Front` would close its
+    // connections after a while.
     fail_during_the_listing(|_, network| network.set(State::Silent));
 }
 
 #[test]
-fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_pool_is_full() {
+fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_upstream_connection_pool_is_full() {
     let server = server();
     let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", SMALL_POOL).start();
     let programs = Programs::start(&proxy, &server);

@@ -63,7 +63,8 @@ impl Site {
         Configuration::in_front_of(&server.ldaps().secured(Security::Ldaps, &self.files.join("directory-ca.crt")))
             .section("directory", &service_account)
             .section("softLockout", "reserve: 1")
-            // With `Lease`, a member that a busy machine delays for 100 ms would cost a second failure.
+            // Use `Strict` coordination. With `Lease`, a member that a busy machine delays for 100 ms would cause a
+            // second failed bind at the directory.
             .member(&self.cluster.member(number).with_coordination("Strict"), "")
     }
 
@@ -158,7 +159,7 @@ fn migrate(order: [File; 3]) {
 }
 
 #[test]
-fn the_migration_works_whatever_the_order_in_which_its_files_arrive() {
+fn moving_to_a_new_directory_works_in_any_order_of_updating_the_config_ca_and_password_files() {
     use File::{Ca, Configuration, Password};
     for first in [[Configuration, Ca, Password], [Ca, Password, Configuration], [Password, Configuration, Ca]] {
         let [one, two, three] = first;

@@ -13,7 +13,8 @@ use crate::page::SERVICE_PASSWORD;
 
 const USERS: usize = 20;
 
-/// An empty result blocks the user, and so does a result with an error code. An exception does not.
+/// A Ruby script that imitates GitLab's check. An empty search result blocks the user, and so does a result with an
+/// error code. An exception does not.
 const CHECK: &str = r#"
 require 'net/ldap'
 port, dn, password, people, users = ARGV

@@ -9,7 +9,7 @@ use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::slapd::Slapd;
 use serde_json::Value;
 
-/// The address of the proxy on the pages.
+/// The address of the proxy in the manual's pages for applications.
 pub const PROXY: &str = "ldaps://bindproxy.example.org";
 /// The address of the second proxy, on the pages that name one.
 const SECOND_PROXY: &str = ", ldaps://bindproxy2.example.org";
@@ -61,7 +61,7 @@ impl Page {
         block.replace(SECOND_PROXY, "").replace(PROXY, urls).replace(AUTHORITY, &ca_file.display().to_string())
     }
 
-    /// Starts a proxy with the `sources` of the page. The application runs on this machine.
+    /// Starts a proxy with the `sources` setting from the manual's page. The application runs on this machine.
     pub fn proxy(&self, slapd: &Slapd) -> Proxy {
         let mut block: Value = serde_saphyr::from_str(self.block("## Find the")).expect("YAML");
         block["sources"][0]["cidr"] = "127.0.0.1/32".into();

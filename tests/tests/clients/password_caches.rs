@@ -1,5 +1,5 @@
-//! An application that caches a password accepts it while the proxy blocks the application. The settings on its page
-//! prevent that.
+//! An application that caches a password still accepts it while the proxy's soft lockout blocks that application. The
+//! settings on the application's page in the manual prevent that.
 
 use bindproxy_tests::guessing::{self, RIGHT, Site};
 use bindproxy_tests::proxy::Proxy;
@@ -11,7 +11,7 @@ use crate::attempt::Attempt;
 use crate::dovecot::{self, Dovecot};
 use crate::page::{Page, SERVICE_PASSWORD};
 
-/// Enough to block a source.
+/// Enough guesses to make soft lockout block the application.
 const GUESSES: usize = 30;
 
 fn start(service: &str) -> (Site, Proxy) {
@@ -22,7 +22,7 @@ fn start(service: &str) -> (Site, Proxy) {
 }
 
 #[test]
-fn apache_accepts_a_correct_guess_during_a_block_unless_its_cache_is_disabled() {
+fn apache_accepts_a_correct_guess_during_a_soft_lockout_unless_its_cache_is_disabled() {
     let (site, proxy) = start("apache");
     let page = Page::read("apache.md");
     let login = page.settings(apache::INTRODUCTION, &proxy.ldaps());
@@ -38,7 +38,7 @@ fn apache_accepts_a_correct_guess_during_a_block_unless_its_cache_is_disabled() 
 }
 
 #[test]
-fn dovecot_accepts_a_correct_guess_during_a_block_unless_its_cache_has_an_entry_for_each_address() {
+fn dovecot_accepts_a_correct_guess_during_a_soft_lockout_unless_it_caches_by_client_address() {
     dovecot::require_packages();
     let (site, proxy) = start("dovecot");
     let page = Page::read("dovecot.md");

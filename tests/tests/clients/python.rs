@@ -22,7 +22,7 @@ pub(crate) fn interpreter() -> &'static Path {
         let target = executable.ancestors().nth(3).expect("a test lies in target/PROFILE/deps");
         let environment = target.join("tests-venv");
         let interpreter = environment.join("bin/python");
-        // Written last, with what was installed.
+        // This marker file is written last, and lists the packages that were installed.
         let marker = environment.join("installed");
         let wanted = PACKAGES.join("\n");
         if std::fs::read_to_string(&marker).is_ok_and(|installed| installed == wanted) {

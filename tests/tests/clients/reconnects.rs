@@ -61,7 +61,7 @@ impl Site {
 }
 
 #[test]
-fn dovecot_does_not_reconnect_in_a_loop_while_the_pool_is_full() {
+fn dovecot_does_not_reconnect_in_a_loop_while_the_upstream_connection_pool_is_full() {
     let server = Slapd::start(&Settings::default());
     let site = Site::start(&server, SMALL_POOL);
     let holders = fill_pool(&site.proxy, &server);

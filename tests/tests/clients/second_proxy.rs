@@ -19,7 +19,7 @@ use crate::failover::{self, Login, Program};
 use crate::page::{Page, SERVICE_PASSWORD};
 use crate::{dovecot, postfix, sssd};
 
-/// The manual promises that the applications have moved within this time.
+/// The manual guarantees that the applications switch to the second proxy within this time.
 const PROMISE: Duration = Duration::from_secs(30);
 
 fn postfix_lookup(addresses: &[Endpoint; 2], ca_file: &Path) -> Login {
@@ -28,7 +28,7 @@ fn postfix_lookup(addresses: &[Endpoint; 2], ca_file: &Path) -> Login {
     let both = addresses.each_ref().map(Endpoint::url).join(" ");
     let settings = Page::read("postfix.md").settings_for("`/etc/postfix/ldap-aliases.cf`", &both, ca_file);
     Box::new(move || {
-        // Lookups overlap, and each writes its table.
+        // Postfix lookups overlap and each writes its own table file, so each needs its own folder.
         let own = Scratch::new("lookup");
         fs::hard_link(scratch.join("main.cf"), own.join("main.cf")).unwrap();
         postfix::look_up(&own, &settings, "recipient@example.org").0.as_deref() == Some("recipient")

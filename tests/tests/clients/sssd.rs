@@ -80,7 +80,7 @@ impl Sssd {
         command.args([user, password, DESK]);
         thread::scope(|scope| {
             let login = scope.spawn(|| process::outcome(&mut command).0.success());
-            // The queue of a socket is short, and a full one would block the login.
+            // Read the syslog socket during the login. Its queue is short, and a full queue would block the login.
             while !login.is_finished() {
                 self.copy_syslog();
                 thread::sleep(Duration::from_millis(20));

@@ -10,7 +10,7 @@ use crate::sssd::{self, Sssd};
 pub(crate) const USER: &str = "unixuser";
 pub(crate) const RIGHT: &str = "right";
 
-/// Starts sssd with the settings of its page, except those that contain one of `omitted`.
+/// Starts sssd with the settings from its page in the manual, except those that contain one of `omitted`.
 pub(crate) fn start(proxy: &Proxy, omitted: &[&str], more: &str) -> Sssd {
     sssd::require_packages();
     let page = Page::read("sssd.md").settings(sssd::INTRODUCTION, &proxy.ldaps());

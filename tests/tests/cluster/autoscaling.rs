@@ -13,7 +13,7 @@ use crate::fixture::{SOON, plan, slapd};
 const DROPPED: Duration = SOON.saturating_add(Duration::from_secs(60));
 
 #[test]
-fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
+fn scaling_from_one_to_five_to_two_members_forwards_a_stale_password_only_once() {
     let mut lab = Lab::prepare(&plan(5).discovery(Discovery::Dns));
     lab.announce(&[0]);
     let watch = Stopwatch::start();
@@ -28,7 +28,7 @@ fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     let watch = Stopwatch::start();
     lab.launch(&[1, 2, 3, 4]);
     watch.report("four more are ready");
-    // A ready pod has joined, so no pod forwards a password that pod-0 has cached.
+    // A ready pod has joined the cluster and copied its cache, so no pod forwards a password that pod-0 has cached.
     for pod in lab.pods() {
         assert_eq!(login(pod, &dn, "stale").0, 49);
     }
@@ -45,7 +45,8 @@ fn scaling_from_one_to_five_to_two_members_costs_one_failure() {
     let watch = Stopwatch::start();
     lab.wait_until_whole(SOON);
     watch.report("who says goodbye is nobody's peer");
-    // The third pod dies without notice, so it becomes suspect and is then dropped.
+    // The third pod dies without notice, so the others first suspect that it has failed, and then drop it from the
+    // cluster.
     lab.pod_mut(2).kill();
     lab.announce(&[0, 1]);
     let watch = Stopwatch::start();

@@ -54,7 +54,7 @@ fn five_thousand_peer_addresses_fill_neither_memory_nor_log() {
     assert!(memory < 200 << 20, "{memory} octets of memory");
     let log = lab.pod(0).log();
     assert!(log.len() < 200_000, "the log is {} octets long", log.len());
-    // Restore the real addresses.
+    // Restore the members' real addresses in DNS.
     lab.announce(&[0, 1]);
     lab.launch(&[1]);
     lab.wait_until_whole(SOON);
@@ -95,7 +95,7 @@ fn a_member_with_an_expired_certificate_serves_alone_until_it_is_renewed() {
     lab.pod(2).reload();
     lab.wait_until_whole(SOON);
     assert_eq!(lab.pod(0).peers("alive"), 2.0);
-    // The members that rejected it send it new failures as soon as it has joined.
+    // The members that rejected the expired certificate gossip new failures to its member as soon as that has joined.
     let dn = slapd().add_user("renewed", "right");
     assert_eq!(login(lab.pod(0), &dn, "stale").0, 49);
     wait::until_true("the news at the pod with the new certificate", SOON, || {
@@ -105,7 +105,7 @@ fn a_member_with_an_expired_certificate_serves_alone_until_it_is_renewed() {
 
 /// Clients use up all file descriptors of one pod. That pod and the others must keep answering correctly.
 #[test]
-fn a_member_recovers_from_a_lack_of_descriptors() {
+fn a_member_recovers_from_running_out_of_file_descriptors() {
     let mut lab = Lab::prepare(&plan(2));
     lab.pod_mut(1).set_wrapper(&["prlimit", "--nofile=64:64"]);
     lab.launch(&[0, 1]);

@@ -19,11 +19,12 @@ fn wait_until_one_of_three_is_given_up(lab: &Lab) {
 
 /// The pod that forwards a bind is killed before the answer. Clients that wait at other pods still get an answer.
 #[test]
-fn a_pod_killed_during_a_bind_costs_at_most_one_attempt_for_each_survivor() {
+fn a_pod_killed_during_a_bind_causes_at_most_one_more_forwarded_bind_for_each_surviving_pod() {
     let directory = scripted_directory(12);
     let plan = Plan::new(3, directory.addr()).section("upstreamPolicy", PATIENT);
     let mut lab = Lab::start(&plan);
-    // Whether the forwarding pod is also the coordinator depends on the name, so several names are tried.
+    // Whether the forwarding pod is also the one that coordinates the name's binds depends on the name, so several
+    // names are tried.
     for round in 0..4 {
         let name = dn(round);
         let never_released = Hold::default();
@@ -49,9 +50,9 @@ fn a_pod_killed_during_a_bind_costs_at_most_one_attempt_for_each_survivor() {
     }
 }
 
-/// A pod hangs with its sockets open. It coordinates a third of all names.
+/// A pod hangs with its sockets open. It is the coordinating member for the binds of a third of all names.
 #[test]
-fn binds_are_answered_while_the_coordinator_of_their_names_hangs() {
+fn binds_are_answered_while_the_member_that_coordinates_their_names_hangs() {
     const NAMES: usize = 30;
     let directory = scripted_directory(3 * NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()));
@@ -84,9 +85,10 @@ fn binds_are_answered_while_the_coordinator_of_their_names_hangs() {
     try_all(&lab, 2 * NAMES..3 * NAMES);
 }
 
-/// With `coordination: Strict` no member forwards a bind without the coordinating member. It disconnects the client.
+/// With `coordination: Strict`, no member forwards a bind without permission from the coordinating member. A member
+/// that gets none disconnects the client.
 #[test]
-fn with_strict_coordination_no_bind_is_forwarded_without_the_coordinator() {
+fn with_strict_coordination_no_bind_is_forwarded_without_permission_from_the_coordinating_member() {
     const NAMES: usize = 60;
     let directory = scripted_directory(NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()).coordination("Strict"));

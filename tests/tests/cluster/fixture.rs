@@ -12,7 +12,7 @@ use bindproxy_tests::wait::PATIENCE;
 /// This timeout only catches hangs. A cluster normally takes up to ten seconds to join, to notice a silent member, or
 /// to dial again.
 pub(crate) const SOON: Duration = PATIENCE.saturating_add(Duration::from_secs(10));
-/// The longest that the answer to a write is held for a member that does not acknowledge it.
+/// The longest that a proxy delays the answer to a write while it waits for another member to acknowledge the write.
 pub(crate) const HELD: Duration = Duration::from_millis(50);
 /// Fields of `upstreamPolicy` with which no request ends by a timeout while a test holds its answer.
 pub(crate) const PATIENT: &str = "requestTimeoutSeconds: 60";
@@ -35,8 +35,8 @@ pub(crate) fn plan(pods: usize) -> Plan {
 
 /// Like [`plan`], for tests that count attempts made before the pods have learned of each other's failures.
 ///
-/// `Lease` and `Strict` ask the coordinator in the same way. But `Lease` proceeds without it after 100 ms, and on a
-/// busy machine a coordinator is occasionally that late.
+/// The coordination modes `Lease` and `Strict` ask the coordinating member in the same way. But `Lease` forwards the
+/// bind without its permission after 100 ms, and on a busy machine its answer is occasionally that late.
 pub(crate) fn strict_plan(pods: usize) -> Plan {
     plan(pods).coordination("Strict")
 }

@@ -18,7 +18,7 @@ use crate::fixture::{SOON, plan, slapd};
 /// The port of the first impostor. The others listen on the following ports.
 const FIRST_PORT: u16 = 7950;
 
-/// Two pods that also dial addresses of the test itself, where impostors may wait.
+/// Two pods that connect to each other and to addresses of the test process, where fake peers may listen.
 fn lab(impostors: u16) -> Lab {
     let mut lab = Lab::prepare(&plan(2).discovery(Discovery::Static));
     let mut list: Vec<SocketAddr> = lab.pods().iter().map(|pod| pod.cluster_address()).collect();
@@ -59,8 +59,8 @@ fn invented(count: u8, now: Tick) -> Message {
 struct Case {
     what: &'static str,
     impostor: Impostor,
-    /// The label under which this impostor is counted when it dials. `None` for the genuine member, a control which
-    /// shows that the impostors could have received gossip.
+    /// The metric label under which this fake peer's connection is counted as rejected. `None` for the genuine member,
+    /// a control which shows that the fake peers could have received gossip.
     counted: Option<&'static str>,
 }
 
@@ -96,7 +96,8 @@ fn cases(lab: &Lab, other_authority: &Authority) -> Vec<Case> {
     ]
 }
 
-/// A member with the cluster's certificate is asked for its profile, so that `status` can name its hashing key.
+/// Counts the received messages that reveal something. Queries for a peer's settings (its profile) are excluded for a
+/// peer with the cluster's certificate, which is asked so that `status` can name its hashing key.
 fn knowledge(heard: &Heard, counted: Option<&str>) -> usize {
     let is_profile = |body: &[u8]| body.starts_with(br#"{"kind":"profile","#);
     let profiles = heard.messages.iter().filter(|it| matches!(it, Message::Query { body, .. } if is_profile(body)));
@@ -122,9 +123,10 @@ pub(crate) fn lab_with_a_listener() -> (Lab, Waiting) {
     (lab, waiting)
 }
 
-/// The coordinator's connections stay open, so only the lease deadline lets binds for its names proceed.
+/// The coordinating member's connections stay open, so binds for its names proceed only when the wait for its
+/// permission times out.
 #[test]
-fn binds_go_on_without_a_lease_if_the_coordinator_answers_only_pings() {
+fn binds_are_forwarded_without_permission_if_the_coordinating_member_answers_only_pings() {
     let (lab, coordinator) = lab_with_a_listener();
     // Enough names that the silent member coordinates some of them.
     for number in 0..60 {
@@ -203,7 +205,7 @@ fn a_peer_that_is_no_member_gets_no_gossip() {
     }
 }
 
-/// Replays the bytes that a genuine member sent.
+/// Replays the recorded bytes that a genuine member sent on a cluster connection.
 #[test]
 fn a_replayed_connection_gets_no_gossip() {
     let lab = Lab::start(&plan(2));
@@ -228,8 +230,8 @@ fn a_replayed_connection_gets_no_gossip() {
     let counted = refused();
     let answer = replay(target, &recorded);
     println!("{} octets were replayed, {} came back", recorded.len(), answer.len());
-    // The answer is only the first flight of a handshake, which cannot be read or continued without the key of the
-    // first connection.
+    // The answer is only the first flight of a TLS handshake, which cannot be read or continued without the key of the
+    // recorded connection.
     assert!(answer.len() < 4_000, "{} octets came back", answer.len());
     wait::until_true("the replay to be counted", SOON, || refused() > counted);
     for pod in lab.pods() {
@@ -238,7 +240,7 @@ fn a_replayed_connection_gets_no_gossip() {
     assert_eq!(lab.pod(0).peers("alive"), 1.0, "the other pod alone");
 }
 
-/// Sends bytes that are not a greeting at all.
+/// Sends bytes to the cluster port that are not a member's greeting at all.
 #[test]
 fn garbage_on_the_cluster_port_is_rejected_and_does_no_harm() {
     let lab = Lab::start(&plan(2));

@@ -44,7 +44,7 @@ fn wait_for_pings(pod: &Pod) {
 }
 
 #[test]
-fn five_members_introduced_by_a_sixth_still_cost_one_failure_after_it_has_left() {
+fn five_members_that_met_through_a_sixth_forward_a_stale_password_once_after_it_has_left() {
     let mut lab = around_the_first(6);
     lab.pod_mut(0).stop();
     lab.wait_until_whole(SOON);
@@ -56,7 +56,7 @@ fn members_reconnect_after_a_partition_that_outlasts_the_member_that_introduced_
     let mut lab = around_the_first(6);
     lab.pod_mut(0).stop();
     lab.part(&[1, 2], &[3, 4, 5]);
-    // Each pair on one side has two connections, and each connection two ends.
+    // Each pair of members on the same side of the partition has two connections, and each connection has two ends.
     wait::until_true("the end of all connections across the cut", SOON, || {
         lab.sum("bindproxy_cluster_links", &[]) == 4.0 * (1.0 + 3.0)
     });
@@ -66,7 +66,7 @@ fn members_reconnect_after_a_partition_that_outlasts_the_member_that_introduced_
 }
 
 #[test]
-fn an_unreachable_introduced_member_is_retried_and_not_reported_as_a_fault() {
+fn an_unreachable_member_known_only_from_a_peer_is_retried_and_not_reported_as_a_problem() {
     let mut lab = around_the_first(3);
     lab.pod_mut(2).stop();
     lab.part(&[1], &[2]);
@@ -82,7 +82,7 @@ fn an_unreachable_introduced_member_is_retried_and_not_reported_as_a_fault() {
 }
 
 #[test]
-fn ten_thousand_introductions_of_unreachable_addresses_harm_no_member() {
+fn ten_thousand_unreachable_member_addresses_announced_by_a_peer_harm_no_member() {
     let lab = Lab::start(&strict_plan(2));
     let credentials = lab.credentials();
     let identity = credentials.authority.member("confused", &credentials.cluster);

@@ -13,7 +13,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::PATIENCE;
 
 #[test]
-fn members_find_each_other_and_answer_probes() {
+fn on_ipv6_only_pods_members_find_each_other_and_answer_health_probes() {
     let (network, scratch) = (Network::new(2), Scratch::new("ipv6"));
     let in_pod = |pod: usize| {
         let mut command = Command::new("ip");

@@ -1,4 +1,5 @@
-//! The pod that holds the leases is killed while the directory is slow, and the other pods are waiting for its answers.
+//! The pod that is forwarding binds for the cluster is killed while the directory is slow, and the other pods are
+//! waiting for its answers.
 
 use bindproxy_directory::Match;
 use bindproxy_tests::lab::Lab;
@@ -8,14 +9,14 @@ use bindproxy_tests::wait;
 
 use crate::fixture::{PATIENT, SOON, dn, scripted_directory};
 
-/// Enough names that every pod coordinates some of them.
+/// Enough names that every pod is the coordinating member for some of them.
 const NAMES: usize = 12;
 const CLIENTS_OF_EACH_POD: usize = 2;
 
-/// No member can tell whether the killed pod's attempt counted, so the survivors repeat it: once in total, not once per
-/// survivor.
+/// No member can tell whether the directory counted the killed pod's bind, so the surviving pods repeat it: once in
+/// total, not once each.
 #[test]
-fn the_survivors_together_repeat_each_lost_attempt_once() {
+fn the_surviving_pods_repeat_each_bind_of_the_killed_pod_only_once_in_total() {
     let names: Vec<String> = (0..NAMES).map(dn).collect();
     let directory = scripted_directory(NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()).coordination("Strict").section("upstreamPolicy", PATIENT));

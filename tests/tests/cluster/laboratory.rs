@@ -1,4 +1,5 @@
-//! Tests of the lab itself: partitions drop traffic, and names resolve. A failure here says nothing about the proxy.
+//! Tests of the test network itself: partitions drop traffic, and names resolve. A failure here says nothing about the
+//! proxy.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -40,11 +41,11 @@ fn is_answered(lab: &Lab, from: usize, to: Ipv4Addr, limit: Duration) -> bool {
 }
 
 #[test]
-fn a_one_way_cut_blocks_only_that_pair_of_pods_and_not_the_directory() {
+fn a_one_way_network_cut_blocks_only_that_pair_of_pods_and_not_the_directory() {
     let lab = Lab::prepare(&plan(3));
     assert!(reaches(&lab, 0, 1) && reaches(&lab, 1, 0) && reaches(&lab, 2, 0));
     lab.network().cut(&[0], &[1]);
-    // Neither pod gets an answer: the cut drops one pod's requests, and the replies to the other's.
+    // Neither pod gets an answer: the one-way network cut drops one pod's requests, and the replies to the other's.
     assert!(is_cut_off(&lab, 0, 1) && is_cut_off(&lab, 1, 0));
     assert!(reaches(&lab, 0, 2) && reaches(&lab, 1, 2));
     lab.part(&[0], &[2]);

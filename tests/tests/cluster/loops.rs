@@ -12,7 +12,8 @@ use serde_json::Value;
 use crate::fixture::{SOON, plan, slapd};
 
 const NAME: &str = "ldap.lab.test";
-/// Allows for health checks, the test's own requests, and clients that log in until the cached DNS answer has expired.
+/// The limit on the connections that a pod may accept. It allows for health checks, the test's own requests, and
+/// clients that log in until the cached DNS answer has expired.
 const MAX_CONNECTIONS: u64 = 500;
 
 /// Connections that the kernel of this pod has accepted.
@@ -33,7 +34,7 @@ fn reason(lab: &Lab, pod: usize) -> String {
 }
 
 #[test]
-fn a_loop_through_another_member_is_detected_and_ends_when_dns_is_corrected() {
+fn a_forwarding_loop_through_another_member_is_detected_and_ends_when_dns_is_corrected() {
     let port = slapd().endpoint().socket_address().port();
     let mut lab = Lab::prepare(&plan(2));
     let directory = vec![IpAddr::V4(lab.network().root())];

@@ -1,5 +1,5 @@
-//! Several proxies as one cluster, in network namespaces of their own, in front of one real OpenLDAP. The oracle is
-//! what slapd has counted.
+//! Several proxies as one cluster, in network namespaces of their own, in front of one real OpenLDAP. Tests check the
+//! failed binds that slapd has counted.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 

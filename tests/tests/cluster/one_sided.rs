@@ -6,7 +6,8 @@ use bindproxy_tests::lab::device::storm;
 
 use crate::fixture::{SOON, slapd, strict_plan};
 
-/// A member that is dialed dials back, so leases can be requested in both directions.
+/// A member connects back to any member that connects to it, so each can ask the other for permission to forward a
+/// bind.
 #[test]
 fn a_member_that_discovers_no_peers_joins_those_that_dial_it() {
     let mut lab = Lab::prepare(&strict_plan(2));
@@ -14,7 +15,7 @@ fn a_member_that_discovers_no_peers_joins_those_that_dial_it() {
     lab.pod_mut(1).set_discovery(&format!("{{static: [\"{own}\"]}}"));
     lab.launch(&[0, 1]);
     lab.wait_until_whole(SOON);
-    // With several names, each pod coordinates some.
+    // Use several names, so that each pod is the coordinating member for some.
     for number in 0..6 {
         let dn = slapd().add_user(&format!("one-sided-{number}"), "right");
         let _answers = storm(&lab.some(&[0, 1]), &dn, "stale").expect(49);

@@ -42,7 +42,7 @@ fn both_sides_of_a_partition_serve_and_converge_when_it_heals() {
     watch.report("the partition was noticed");
 
     let dn = slapd().add_user("parted", "right");
-    // This keeps a slow coordinator from causing an extra attempt.
+    // `Strict` coordination keeps a slow coordinating member from causing an extra forwarded bind.
     coordinate(&mut lab, "Strict");
     std::thread::scope(|scope| {
         let left = scope.spawn(|| storm(&lab.some(&LEFT), &dn, "stale").expect(49));
@@ -55,7 +55,7 @@ fn both_sides_of_a_partition_serve_and_converge_when_it_heals() {
     assert!(asked <= 2, "{asked} attempts with two sides; leases: {}", lab.leases());
     assert_eq!(slapd().failures(&dn), asked);
 
-    // Each side learns what the other does not know.
+    // Each side of the partition caches failures that the other side does not know.
     for number in 0..20 {
         let dn = slapd().add_user(&format!("parted-{number}"), "right");
         let pod = if number % 2 == 0 { lab.pod(0) } else { lab.pod(4) };

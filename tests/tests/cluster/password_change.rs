@@ -37,7 +37,8 @@ fn a_new_password_is_accepted_at_every_pod_once_the_change_is_answered() {
         let password = format!("password {round}");
         let far = &mut far[round % 2];
         assert_eq!(far.bind(&dn, &password), 49, "it is tried too early");
-        // Only a change that took this long may have been confirmed without every member's acknowledgement.
+        // Only a password change that took at least `HELD` may have been confirmed without every member's
+        // acknowledgement.
         if change(&mut near, &dn, &password) >= HELD {
             lab.pod(0).wait_until_heard();
         }

@@ -43,7 +43,7 @@ fn attempt(connection: &mut Connection, name: &str) -> Attempt {
 }
 
 #[test]
-fn each_device_costs_one_failure_during_the_whole_rolling_update() {
+fn each_stale_password_reaches_the_directory_once_during_the_whole_rolling_update() {
     roll("rolled", &binary(), &[binary()]);
 }
 
@@ -54,10 +54,11 @@ fn an_update_from_the_previous_release_and_its_rollback_lose_no_cached_failure()
     roll("updated", &previous, &[binary(), previous.clone()]);
 }
 
-/// The previous release stores each failure of these names under two hashes, and this build under one.
+/// For the names in this test, the previous release caches each failure under two hashes, and the current build under
+/// one.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn during_an_update_a_flush_or_a_password_change_at_either_release_ends_the_failures_at_both() {
+fn a_flush_or_password_change_at_a_pod_of_either_release_clears_the_cached_failures_at_both() {
     let mut lab = Lab::prepare(&plan(2));
     lab.pod_mut(0).set_program(&releases::previous().binary());
     lab.launch(&[0, 1]);
@@ -77,7 +78,8 @@ fn during_an_update_a_flush_or_a_password_change_at_either_release_ends_the_fail
     };
     for user in ["Özlem", "ann  lee"] {
         for (way, end_failures) in [("flush", flush), ("change", change_password)] {
-            // A login at one pod ends the failure at the other too, so each pod is asked about a user of its own.
+            // A login at one pod clears the cached failure at the other too, so each pod is tested with a separate
+            // user.
             for [fails_at, ends_at, logs_in_at] in (0..8).map(|bits| [bits >> 2, (bits >> 1) & 1, bits & 1]) {
                 let name = slapd().add_user(&format!("{user}-{way}-{fails_at}-{ends_at}-{logs_in_at}"), "right");
                 assert_eq!([fails_at, 0, 1].map(|pod| log_in(pod, &name)), [49; 3], "{name}");
@@ -98,7 +100,7 @@ impl Drop for Ending<'_> {
     }
 }
 
-/// Each pod learns one more old password, and all others refuse it.
+/// Each pod caches the failure of one more old password, and all other pods must reject that password.
 fn learn_from_each_other(lab: &Lab, users: &str, names: &mut Vec<String>) {
     for learner in lab.pods() {
         let name = slapd().add_user(&format!("{users}-{}", names.len()), "right");
@@ -140,7 +142,7 @@ fn roll(users: &str, first: &Path, programs: &[PathBuf]) {
                         else {
                             continue;
                         };
-                        // A few attempts on each connection, so that all pods see all devices.
+                        // Each device sends only a few binds on each connection, so that all pods see all devices.
                         for _ in 0..8 {
                             match attempt(&mut connection, &name) {
                                 Attempt::Answered(49) => answered.fetch_add(1, Ordering::Relaxed),

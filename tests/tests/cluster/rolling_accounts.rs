@@ -18,7 +18,7 @@ const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn updating_from_each_release_and_back_repeats_no_failure_and_rejects_no_user() {
+fn updating_from_each_release_and_back_forwards_no_cached_failure_again_and_rejects_no_user() {
     // Each rolling update needs a slapd and three members, so running all at once would starve the other tests.
     for some in releases::all().chunks(3) {
         thread::scope(|scope| {
@@ -41,10 +41,11 @@ fn poll(lab: &Lab, name: &str) {
 
 #[derive(Default)]
 struct Accounts {
-    /// A device sends an old password, and the user does not log in, so that the directory's failure count keeps all
-    /// failures.
+    /// Accounts for which a device sends an old password. Their users do not log in, so the directory's failure count
+    /// keeps all failures.
     polled: Vec<String>,
-    /// The user has logged in, and then an attacker has used up the failure budget.
+    /// Accounts whose user has logged in, and for which an attacker has then used up the failures that soft lockout
+    /// forwards.
     guessed: Vec<String>,
 }
 
@@ -78,7 +79,8 @@ impl Accounts {
     }
 }
 
-/// After this, only a known-good password reaches the directory.
+/// Uses up the failures that soft lockout allows for an account. After this, only a password that has logged in before
+/// reaches the directory.
 fn use_up_budget(slapd: &Slapd, name: &str) {
     let mut attacker = slapd.endpoint().connect();
     assert_eq!([(); 4].map(|()| attacker.bind(name, "guess")), [49; 4]);
@@ -91,7 +93,7 @@ fn roll_from(release: Release) {
         "cn=default,ou=policies,dc=example,dc=org",
         &[("pwdMaxFailure", "5"), ("pwdMustChange", "FALSE")],
     );
-    // A failure just after a change is remembered for a short time only.
+    // A failure just after a password change is cached for a short time only.
     let plan = Plan::new(3, slapd.endpoint().socket_address()).coordination("Strict").cache("firstTTLSeconds: 900");
     let mut lab = Lab::prepare(&plan.section("directory", "").section("softLockout", "reserve: 2"));
     (0..3).for_each(|pod| lab.pod_mut(pod).set_program(&release.binary()));

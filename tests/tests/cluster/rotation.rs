@@ -98,7 +98,7 @@ fn the_cluster_keeps_working_while_its_certificate_authority_is_rotated() {
         pod.reload();
     }
     works(&lab, "only the new authority");
-    // Existing connections may have survived the whole rotation. Only a new connection shows which certificates are
+    // Existing connections may have survived the whole CA rotation. Only a new connection shows which certificates are
     // accepted now.
     lab.pod_mut(0).kill();
     lab.pod_mut(0).start();

@@ -25,7 +25,7 @@ fn wait_for_all(lab: &Lab, metric: &str) {
 }
 
 #[test]
-fn a_thousand_lookups_cost_one_search_whose_result_outlives_the_pod_that_made_it() {
+fn a_thousand_lookups_cause_one_directory_search_whose_cached_result_outlives_the_pod_that_made_it() {
     for (share, searches) in [(true, 1), (false, 3)] {
         let group = Group::add(slapd(), &format!("thousand-{share}"));
         let mut lab = Lab::start(&plan(3).section("searchCache", &format!("share: {share}, {}", rules(LASTING))));
@@ -93,7 +93,7 @@ fn a_write_or_a_flush_through_one_pod_is_seen_at_the_others() {
         if members % 2 == 0 {
             let watch = Stopwatch::start();
             assert_eq!(writer.ask(&joining).code(), 0);
-            // Only a write that took this long may have been confirmed without every member's acknowledgement.
+            // Only a write that took at least `HELD` may have been confirmed without every member's acknowledgement.
             if watch.elapsed() >= HELD {
                 lab.pod(0).wait_until_heard();
             }

@@ -1,5 +1,6 @@
 //! The messages, logs and metrics of a member contain no password and no name, nor a hash that anybody could compute.
-//! Only the ranking of offenders and the hits of a spray, which other members have to ask for, contain names.
+//! Only two reports, which other members have to ask for, contain names: the ranking of the sources of failed logins,
+//! and the accounts that a sprayed password logged in to.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -17,7 +18,7 @@ const STALE: &str = "stale-Pa55word-that-must-not-be-seen";
 const RIGHT: &str = "right-Pa55word-that-must-not-be-seen";
 const UID: &str = "secret-Person-of-the-lab";
 
-/// Everything that must not be seen, with a name for the message.
+/// Returns the secrets that must not appear in any output, each with a label for the assertion message.
 fn forbidden(dn: &str) -> Vec<(String, Vec<u8>)> {
     with_hashes(&[STALE, RIGHT, UID, dn, &dn.to_lowercase(), &UID.to_lowercase(), &dn.to_uppercase()])
 }
@@ -32,7 +33,7 @@ fn with_hashes(texts: &[&str]) -> Vec<(String, Vec<u8>)> {
             let base64 = openssl(&["base64", "-A"], &hash);
             all.push((format!("{algorithm} of {text} in base64"), base64[..20].to_vec()));
             all.push((format!("{algorithm} of {text} in hexadecimal"), hex.as_bytes()[..32].to_vec()));
-            // A digest may be cut to 16 octets.
+            // Search for the first 16 bytes of each hash, because a leaked hash may be truncated to that length.
             all.push((format!("{algorithm} of {text}"), hash[..16].to_vec()));
         }
     }

@@ -15,7 +15,7 @@ fn surveys(pod: &Pod, result: &str) -> usize {
 }
 
 /// The test changes the password in a fully formed cluster, because members that are still joining may disagree about
-/// the account's coordinator.
+/// which member coordinates the service account's binds.
 #[test]
 fn only_one_member_tries_an_incorrect_service_account_password() {
     const REFUSED: &str = "rejects directory.bindDN";
@@ -52,7 +52,8 @@ fn only_one_member_tries_a_service_account_password_that_was_changed_at_the_dire
     wait::until_true("each member to have logged in", SOON, || all_have("the state of accounts"));
 
     slapd().modify(&service_account, &[(Change::Replace, "userPassword", &[b"next"])]);
-    // After a successful login, the service account's password counts as correct for one second.
+    // For one second after a successful login, members assume that the service account's password is still correct, so
+    // wait that out.
     std::thread::sleep(std::time::Duration::from_millis(1_100));
     for (number, pod) in lab.pods().iter().enumerate() {
         assert_eq!(login(&pod.endpoint(), &slapd().add_user(&format!("rotated-{number}"), "right"), "right"), 0);

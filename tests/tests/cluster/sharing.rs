@@ -31,7 +31,7 @@ fn a_failure_seen_by_one_pod_is_cached_by_all() {
     a_flush_says_who_did_not_hear_of_it(lab);
 }
 
-/// The new password was tried too early at one pod; the change passes through another.
+/// The new password is tried at one pod before it is set. Then the password change passes through another pod.
 fn a_changed_password_is_right_everywhere(lab: &Lab) {
     let (near, far) = (lab.pod(0), lab.pod(1));
     for exchanged in [true, false] {
@@ -67,7 +67,7 @@ fn a_flush_is_seen_everywhere(lab: &Lab) {
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-3", "pod-4"]);
     assert_eq!(flushed.unreachable, [""; 0]);
-    // No pause: a failure right after the flush was answered must be remembered.
+    // Do not pause here: a failure right after the flush was answered must be cached.
     assert_eq!(login(lab.pod(2), &dn, "stale").0, 49);
     assert_eq!(slapd().binds(&dn), 2, "a flushed failure is asked about anew");
     assert_eq!(login(lab.pod(3), &dn, "stale").0, 49);
@@ -80,7 +80,7 @@ fn a_flush_is_seen_everywhere(lab: &Lab) {
     for pod in lab.pods() {
         assert_eq!(pod.entries(), 0.0, "{}", pod.name());
     }
-    // The failure must stay cleared: anti-entropy must not bring it back.
+    // The failure must stay cleared: the members' periodic cache comparison (anti-entropy) must not bring it back.
     std::thread::sleep(Duration::from_secs(3));
     for pod in lab.pods() {
         assert_eq!(pod.entries(), 0.0, "{}", pod.name());
@@ -105,7 +105,8 @@ fn a_flush_says_who_did_not_hear_of_it(mut lab: Lab) {
     let flushed = lab.pod(0).flush(&dn);
     assert_eq!(flushed.acknowledged, ["pod-0", "pod-1", "pod-2", "pod-4"]);
     assert_eq!(flushed.unreachable, ["pod-3"], "a member counts until it left or was dropped");
-    // A listed member that leaves gracefully may return with its state file.
+    // A member that leaves gracefully but is still listed by discovery may return with its state file, so a flush must
+    // still report it.
     let status = lab.pod_mut(2).stop();
     assert_eq!(status.code(), Some(0));
     wait::until_true("the goodbye", SOON, || lab.pod(0).peers("left") == 1.0);

@@ -17,7 +17,8 @@ use socket2::{Domain, Socket, Type};
 use crate::fixture::{SOON, slapd, strict_plan};
 
 const NON_MEMBERS: usize = 300;
-/// Each address opens so few connections that the per-address limit alone does not keep the attackers out.
+/// The number of attacker addresses. Each opens so few connections that the per-address limit alone does not keep the
+/// attackers out.
 const ADDRESSES: u8 = 50;
 const NAMES: usize = 10;
 

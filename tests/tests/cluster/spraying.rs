@@ -11,7 +11,7 @@ use bindproxy_tests::wait;
 use crate::fixture::SOON;
 
 #[test]
-fn three_members_withstand_a_spray_and_all_clear_the_sprayed_passwords_together() {
+fn three_members_prevent_lockouts_from_password_spraying_and_clear_the_sprayed_passwords_together() {
     let site = Site::start(Settings { listens_everywhere: true, ..Settings::default() });
     let plan = Plan::new(3, site.slapd.endpoint().socket_address()).coordination("Strict").section("directory", "");
     let lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("spraying", "mode: Refuse"));

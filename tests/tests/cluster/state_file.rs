@@ -33,11 +33,11 @@ struct Hosts<'a> {
     lead: i32,
 }
 
-/// Accounts about which a proxy has learned something.
+/// Accounts about which a proxy has cached something that its state file must preserve.
 struct Learned {
-    /// A phone sends an old password.
+    /// An account for which a phone sends an old password.
     polled: String,
-    /// An account whose attacker is blocked, and whose failure count is one below the threshold.
+    /// An account whose attacker is blocked, and whose failure count is one below the lockout threshold.
     attacked: String,
 }
 
@@ -52,7 +52,7 @@ impl<'a> Hosts<'a> {
         self.files.join(&format!("failures-{host}"))
     }
 
-    /// The first host, before it has a cluster.
+    /// The configuration of the first host's proxy, before it has a cluster.
     fn single(&self) -> Configuration {
         let key = self.cluster.member(0).hash_key_file;
         self.on_host(0).section("cache", &format!("keyFile: {key:?}, stateFile: {:?}", self.state_file(0)))
@@ -62,7 +62,7 @@ impl<'a> Hosts<'a> {
         self.site.soft_lockout("").variable("RUNTIME_DIRECTORY", self.memory[host].path())
     }
 
-    /// A member that waits for the members on these hosts.
+    /// The configuration of a member that waits at startup for the members on the hosts `seeds`.
     fn member(&self, host: usize, seeds: &[usize]) -> Configuration {
         let seeds: Vec<SocketAddr> = seeds.iter().map(|&seed| self.cluster.address(seed)).collect();
         let member = self.cluster.member(host).with_seeds(&seeds).with_coordination("Strict");
@@ -87,10 +87,12 @@ impl<'a> Hosts<'a> {
         members
     }
 
-    /// Returns the facts in a host's state file and in its copy in memory.
+    /// Returns the cache records in a host's state file, and in the file's copy in the runtime folder (which is in
+    /// memory).
     fn saved(&self, host: usize) -> Vec<Fact> {
         let key = std::fs::read(self.cluster.member(0).hash_key_file).unwrap().try_into().unwrap();
-        // The copy of a write in progress has no state file yet. During the first write, it is the only one.
+        // While the state is being written, the new copy in memory has no matching state file yet. During the first
+        // write, that copy is the only one.
         let copies = self.state_file(host).exists().then(|| memory_copies(self.memory[host].path()));
         let copies = copies.filter(|copies| copies.len() == 1);
         let files = copies.into_iter().flatten().chain([self.state_file(host)]);
@@ -117,7 +119,7 @@ impl Learned {
         assert_eq!(login_from(USER, &front, &self.polled, "stale"), 49);
         assert_eq!(site.slapd.failures(&self.polled), 1, "the old password was sent again");
         assert_blocked(&site.slapd, ATTACKER, &front, &self.attacked);
-        // At four of five failures, only a known-good password is forwarded.
+        // At four of the five failures that lock the account, only a password that has logged in before is forwarded.
         assert_eq!(login_from(USER, &front, &self.attacked, RIGHT), 0);
     }
 }
@@ -128,7 +130,8 @@ fn flush(member: &Proxy, name: &str) {
     assert_eq!(status, 200, "{body}");
 }
 
-/// Members acknowledge a flush only after all earlier gossip.
+/// Waits until both members have processed each other's gossip. It uses a flush, which members acknowledge only after
+/// all earlier gossip.
 fn wait_until_shared(members: &[Proxy; 2]) {
     members.iter().for_each(|member| member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0));
     members.iter().for_each(|member| flush(member, "cn=no such name"));
@@ -165,7 +168,7 @@ fn a_single_proxy_brings_its_whole_cache_into_the_cluster_whichever_member_start
 fn members_that_restart_together_lose_nothing_although_their_clocks_differ() {
     let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, WRONG);
-    // The cluster gets the time of the second host, so the first one's file seems to be from the future.
+    // The cluster adopts the second host's clock, so the first host's state file seems to be from the future.
     let members = hosts.start_in_turn(1);
     let learned = [0, 1].map(|host| Learned::at(&members[host], &site, &format!("host-{host}")));
     wait_until_shared(&members);
@@ -180,7 +183,7 @@ fn members_that_restart_together_lose_nothing_although_their_clocks_differ() {
 }
 
 #[test]
-fn a_member_saves_facts_that_it_learned_only_by_gossip() {
+fn a_member_saves_failures_that_it_learned_only_by_gossip_in_its_state_file() {
     let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, 0);
     let [first, mut second] = hosts.start_in_turn(0);
@@ -199,7 +202,7 @@ fn a_member_saves_facts_that_it_learned_only_by_gossip() {
 }
 
 #[test]
-fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_down() {
+fn a_state_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_down() {
     let site = Site::start(&Settings::default());
     for (was_member, lead) in [(true, WRONG), (false, -WRONG)] {
         let hosts = Hosts::new(&site, lead);
@@ -213,7 +216,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
         // If the first host ran a single proxy, the second member is new and knows nothing about the account.
         let second = second.unwrap_or_else(|| start(&hosts.member(1, &[1])));
         let flush_of_name = json!({ "name": flushed });
-        // The answer may name the first member as missing.
+        // The answer to the flush may report the first member as missing.
         scrape::ask(second.admin_address(), "POST", "/api/v1/flush", &flush_of_name).unwrap();
 
         let first = start(&hosts.member(0, &[1]));
@@ -225,7 +228,7 @@ fn a_file_does_not_bring_back_a_failure_that_was_flushed_while_its_proxy_was_dow
 }
 
 #[test]
-fn a_member_keeps_a_file_that_it_cannot_read_or_has_not_restored_yet() {
+fn a_member_keeps_a_state_file_that_it_cannot_read_or_has_not_restored_yet() {
     let site = Site::start(&Settings::default());
     let hosts = Hosts::new(&site, 0);
     std::fs::write(hosts.state_file(0), "notes").unwrap();
@@ -268,7 +271,7 @@ fn state_files_are_compatible_in_both_directions_between_a_member_and_each_relea
 
         let [first, second] = hosts.start_in_turn(0);
         assert!(unread(&first).is_empty());
-        // A rollback keeps the failures that a device repeats.
+        // After a rollback to the earlier release, the failures that a device repeats must still be cached.
         assert_eq!([&second, &first, &first].map(|it| login_from(USER, &it.endpoint(), &dn, "stale")), [49; 3]);
         assert_eq!(site.slapd.failures(&dn), 1, "{}", release.commit());
         [first, second].into_iter().for_each(stop);
@@ -282,7 +285,7 @@ fn state_files_are_compatible_in_both_directions_between_a_member_and_each_relea
     }
 }
 
-/// Compares two facts without their times, which a restore fits to the member's clock.
+/// Compares two cache records without their timestamps, which a restore adjusts to the member's clock.
 fn has_subject_of(one: &Fact, other: &Fact) -> bool {
     match (one, other) {
         (Fact::Failure(one), Fact::Failure(other)) => (one.digest, one.level) == (other.digest, other.level),

@@ -13,14 +13,16 @@ use bindproxy_tests::wait;
 
 use crate::fixture::{PATIENT, SOON, own_slapd, plan, slapd, strict_plan};
 
-/// With leases, the directory is asked only once, whichever pods the device connects to.
+/// With coordination (one member permits each forwarded bind), the directory is asked only once, whichever pods the
+/// device connects to.
 #[test]
 fn a_stale_password_sent_to_all_pods_at_once_reaches_the_directory_once() {
     let slapd = own_slapd();
     let plan = Plan::new(5, slapd.endpoint().socket_address());
     let lab = Lab::start(&plan.coordination("Strict").section("upstreamPolicy", PATIENT));
     let dn = slapd.add_user("storm-lease", "right");
-    // Otherwise a pod that is scheduled late has the entry before its first bind, and asks for no lease.
+    // Freeze slapd until all pods have their binds. Otherwise a pod that is scheduled late has the failure cached
+    // before its first bind, and never asks the coordinating member.
     slapd.process().freeze();
     thread::scope(|scope| {
         scope.spawn(|| storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49));
@@ -43,24 +45,25 @@ fn a_stale_password_sent_to_all_pods_at_once_reaches_the_directory_once() {
     assert_eq!(prevented, 479.0 + 320.0 + 800.0, "attempts prevented, over all pods");
 }
 
-/// Under `Lease`, a pod may add an attempt only if its bind lasted until the deadline for the coordinator.
+/// With `coordination: Lease`, a pod may forward an extra bind only if it has waited for the coordinating member until
+/// the deadline.
 #[test]
-fn a_stale_password_reaches_the_directory_once_while_the_coordinator_answers_in_time() {
+fn a_stale_password_reaches_the_directory_once_while_the_coordinating_member_answers_in_time() {
     let lab = Lab::start(&plan(3));
     for number in 0..6 {
         let dn = slapd().add_user(&format!("storm-in-time-{number}"), "right");
         let answers = storm(&lab.some(&[0, 1, 2]), &dn, "stale").expect(49);
-        // A pod counts whole milliseconds.
+        // Allow 1 ms, because a pod's clock counts whole milliseconds.
         let late = answers.slowest.iter().filter(|took| **took + Duration::from_millis(1) >= LEASE_DEADLINE).count();
         let asked = slapd().binds(&dn);
         assert!((1..=1 + late).contains(&asked), "{asked} attempts, {:?}; leases: {}", answers.slowest, lab.leases());
-        // A pod skips a coordinator that was late until it receives another message from that member.
+        // A pod skips a coordinating member that answered late, until it receives another message from that member.
         lab.pods().iter().for_each(Pod::wait_until_heard);
     }
 }
 
-/// The user changed the password at the directory, and every pod has the old one cached as known-good. With leases, the
-/// old password reaches the directory once, not once through each pod.
+/// The user changed the password at the directory, and every pod has the old one cached as known-good. With
+/// coordination between members, the old password reaches the directory once, not once through each pod.
 #[test]
 fn former_password_reaches_the_directory_once() {
     let lab = Lab::start(&strict_plan(3));
@@ -71,7 +74,7 @@ fn former_password_reaches_the_directory_once() {
         }
         slapd().modify(dn, &[(Change::Replace, "userPassword", &[b"new"])]);
     }
-    // A password that was right within the last second needs no lease.
+    // A password that succeeded within the last second is forwarded without coordination, so wait that out.
     std::thread::sleep(Duration::from_millis(1_100));
     for dn in &dns {
         let _answers = storm(&lab.some(&[0, 1, 2]), dn, "old").expect(49);
@@ -80,7 +83,8 @@ fn former_password_reaches_the_directory_once() {
     }
 }
 
-/// Uses many names at once, so that every pod coordinates some. Each name reaches the directory once.
+/// Uses many names at once, so that every pod is the coordinating member for some. Each name reaches the directory
+/// once.
 #[test]
 fn a_stale_password_reaches_the_directory_once_for_each_of_many_names() {
     let lab = Lab::start(&strict_plan(3));
@@ -100,9 +104,9 @@ fn a_stale_password_reaches_the_directory_once_for_each_of_many_names() {
     }
 }
 
-/// Without leases, each pod forwards a password whose failure it has not learned of yet.
+/// Without coordination between members, each pod forwards a password whose failure it has not learned of yet.
 #[test]
-fn without_leases_a_stale_password_reaches_the_directory_once_for_each_pod() {
+fn without_coordination_a_stale_password_reaches_the_directory_once_for_each_pod() {
     let lab = Lab::start(&plan(3).coordination("Local"));
     let dn = slapd().add_user("storm-local", "right");
     // slapd locks at the third failure, so it still checks all three attempts, one from each pod.

@@ -38,7 +38,7 @@ fn a_member_with_unreadable_messages_is_reported_and_not_redialed_in_a_loop() {
     assert!(waiting.connections() <= 10, "{}", waiting.connections());
     assert_eq!(login(&member.endpoint(), &dn, "right"), SUCCESS);
 
-    // A real member dials again at once after a closed connection, but waits after a refusal.
+    // A real member reconnects at once after a closed connection, but waits after it has been told that it is rejected.
     let heard = waiting.end();
     let greeting = heard.iter().find_map(|connection| connection.hello()).expect("the member's greeting");
     (impostor.hello.keys, impostor.hello.now) = (greeting.keys, greeting.now);
@@ -46,7 +46,7 @@ fn a_member_with_unreadable_messages_is_reported_and_not_redialed_in_a_loop() {
     let is_refusal = |message: &Message| matches!(message, Message::Refused(HelloRefusal::Protocol));
     assert!(answer.messages.iter().any(is_refusal), "{answer:?}");
 
-    // The refusal does not affect other members.
+    // Rejecting the member with unreadable messages does not affect other members.
     lab.pod_mut(1).start();
     wait::until_true("a complete join", PATIENCE, || lab.pod(1).joined_completely());
     wait::until_true("the link from the other member", PATIENCE, || lab.pod(0).links("in") == 1.0);

@@ -1,4 +1,5 @@
-//! LDAPv2 and LDAPv3 clients at different pods. The coordinator of a name must not confuse the two versions either.
+//! LDAPv2 and LDAPv3 clients at different pods. The member that coordinates a name's binds must not confuse the two
+//! versions.
 
 use std::sync::Barrier;
 use std::thread;
@@ -9,7 +10,7 @@ use bindproxy_tests::request;
 use crate::fixture::{plan, slapd};
 
 /// slapd answers `protocolError` to version 2. Each round has a user of its own, because a password that was right a
-/// moment ago is tried without asking the coordinator.
+/// moment ago is tried without asking the coordinating member.
 #[test]
 fn concurrent_binds_at_two_pods_get_the_answer_for_their_own_ldap_version() {
     const ROUNDS: usize = 40;

@@ -1,4 +1,5 @@
-//! One name has several addresses, as that of a domain does, and the first is bad.
+//! An upstream's DNS name has several addresses, as an Active Directory domain's does, and the server at the first
+//! address is faulty.
 
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::slapd::Slapd;
@@ -15,7 +16,7 @@ fn with_site(has_tls: bool, test: impl FnOnce(Site<'_>)) {
 }
 
 #[test]
-fn the_next_address_serves_the_first_login() {
+fn the_first_login_succeeds_at_the_next_address_if_the_first_address_of_a_server_is_faulty() {
     for (has_tls, illness) in [(true, Illness::Frozen), (false, Illness::Frozen), (true, Illness::BadCertificate)] {
         with_site(has_tls, |mut site| {
             site.infect(0, illness);
@@ -40,7 +41,7 @@ fn only_the_first_connection_waits_for_an_address_that_is_dead() {
 }
 
 #[test]
-fn an_empty_server_at_one_address_is_skipped() {
+fn a_server_without_entries_at_one_address_of_an_upstream_is_skipped() {
     with_site(false, |mut site| {
         site.infect(0, Illness::Empty);
         let proxy = site.by_name().section("upstreamPolicy", BRISK).start();

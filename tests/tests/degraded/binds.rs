@@ -65,7 +65,7 @@ fn a_server_that_fails_or_drops_every_bind_is_skipped() {
 }
 
 #[test]
-fn a_name_outside_the_bases_does_not_hide_that_binds_fail() {
+fn a_login_outside_the_base_dns_still_fails_over_from_a_server_that_fails_every_bind() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(FailsBinds("", Some(52))));

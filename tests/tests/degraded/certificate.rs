@@ -14,13 +14,13 @@ use crate::server::{RIGHT, slapd};
 use crate::site::BRISK;
 
 #[test]
-fn certificate_expiry_is_announced_and_no_resumed_session_hides_it() {
+fn upstream_certificate_expiry_is_logged_and_tls_session_resumption_does_not_hide_it() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("end");
     let dn = Slapd::dn("person-0");
     let authority = Authority::new(scratch.path());
     let brief = authority.server_for("brief", &[], Duration::from_secs(10));
-    // Unlike slapd, another bindproxy resumes sessions.
+    // Use a second bindproxy as the upstream, because unlike slapd it resumes TLS sessions.
     let secured = Configuration::in_front_of(&server.endpoint()).certificate(&brief).start();
     let upstream = secured.ldaps().secured(Security::Ldaps, &authority.ca_file);
     let proxy = Configuration::in_front_of(&upstream).section("upstreamPolicy", BRISK).argument("--workers=1").start();

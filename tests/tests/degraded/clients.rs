@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use crate::server::{PERSONS, RIGHT, accounts};
 
 const PAUSE: Duration = Duration::from_millis(250);
-/// A client that waits longer is not served. The proxy may take 3 s to find a server.
+/// A client that waits longer than this counts as not served. The proxy may take 3 s to find a server.
 pub(crate) const SLOW: Duration = Duration::from_millis(3_800);
 pub(crate) const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 
@@ -24,7 +24,7 @@ pub(crate) const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 enum Habit {
     /// A new connection for each login.
     Comes,
-    /// Logs one person after the other in on one connection.
+    /// Logs in one user after the other on a single connection.
     Rebinds,
     /// Logs in once, and searches.
     Pool,
@@ -39,9 +39,9 @@ const HABITS: [Habit; 8] = {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Service {
-    /// The end of the last piece of work that failed or was slow.
+    /// When the last login or search that failed or was slow ended.
     last_failed: Duration,
-    /// The beginning of the last one that did not.
+    /// When the last login or search that succeeded in time began.
     last_served: Duration,
 }
 
@@ -50,7 +50,7 @@ struct Shared {
     watch: Stopwatch,
     has_ended: AtomicBool,
     service: Mutex<[Service; HABITS.len()]>,
-    /// By DN.
+    /// The number of binds sent for each DN.
     binds: Mutex<HashMap<String, usize>>,
     /// The account whose device sends an old password.
     phone: Mutex<Option<String>>,

@@ -1,5 +1,5 @@
-//! A working server lacks the `contextCSN` that another has shown, so it looks like an incomplete copy. It also sends
-//! no password policy control with a rejection. An old password must still count only once there.
+//! A working server lacks the `contextCSN` that another has shown, so it looks like an incomplete replica. Its
+//! rejections carry no password policy control. An old password must still add only one failure to that server's count.
 
 use std::sync::OnceLock;
 use std::thread;
@@ -65,7 +65,7 @@ fn an_old_password_counts_once_after_an_srv_record_has_moved_from_openldap_to_38
         .start();
     let mut staying = crowd::log_in(&proxy.endpoint(), &Slapd::dn("service"), RIGHT);
     wait::until_true("a check", PATIENCE, || old.logged("SRCH attr=contextCSN") > 0);
-    // A paged search keeps the client at the old server.
+    // An unfinished paged search keeps the client connected to the old server.
     assert!(!crowd::page(&mut staying, SUFFIX, &[]).1.is_empty());
 
     list("new.corp.test", new.endpoint());
@@ -93,7 +93,8 @@ fn failed_over_to(standby: &Endpoint, witness: &str) -> (Proxy, Slapd) {
     (proxy, primary)
 }
 
-/// The client learns of the rejection only if the standby shows that it has the account.
+/// Asserts that an old password adds only one failure at the standby. The proxy passes the rejection on to the client
+/// only if the standby shows that it has the account.
 fn assert_counted_once(proxy: &Proxy, [shown, hidden]: &[String; 2], failures: impl Fn(&str) -> usize) {
     let seen = [shown, hidden].map(|dn| (old_password(proxy, dn), failures(dn)));
     assert_eq!(seen, [([Some(49); ATTEMPTS], 1), ([None; ATTEMPTS], 1)]);
@@ -109,7 +110,7 @@ fn an_old_password_counts_once_at_a_389_ds_standby() {
 }
 
 #[test]
-fn an_old_password_counts_once_behind_a_remoteauth_standby() {
+fn an_old_password_counts_once_behind_a_standby_that_uses_the_remoteauth_overlay() {
     let backend = Slapd::start(&Settings::default());
     let standby = Slapd::start(&Settings {
         global: "moduleload remoteauth",
@@ -132,13 +133,13 @@ fn an_old_password_counts_once_behind_a_remoteauth_standby() {
 }
 
 #[test]
-fn a_standby_with_only_its_base_entry_gives_anonymous_clients_no_empty_result() {
+fn an_empty_search_result_from_a_standby_with_only_its_base_entry_is_withheld_from_anonymous_clients() {
     let (mut primary, standby) = (with_context_csn(), slapd(Settings { is_empty: true, ..Settings::default() }));
     front::add(&mut standby.admin(), SUFFIX, &[("objectClass", "domain")]);
     let both = Configuration::in_front_of(&primary.endpoint()).upstream("standby", &standby.endpoint(), "priority: 1");
     let proxy = both.section("upstreamPolicy", BRISK).start();
     wait::until_true("the comparison", PATIENCE, || proxy.log().contains("lacks the contextCSN"));
-    // The standby answers the first with success, and the second with 32.
+    // The standby answers a search at the suffix with success, and one at the user's DN with noSuchObject (32).
     let bases = [SUFFIX, &Slapd::dn("late")];
     let searches =
         bases.map(|base| request::search(base, Scope::Subtree, &request::equals("uid", "late"), &["uid"], 0));

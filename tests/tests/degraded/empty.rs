@@ -34,7 +34,7 @@ fn two(first: &Slapd, second: &Slapd) -> Configuration {
 }
 
 #[test]
-fn right_passwords_work_once_the_only_server_is_filled() {
+fn correct_passwords_work_once_the_only_server_has_its_entries_again() {
     for reads in [None, Some(""), Some("softLockout")] {
         let mut server = slapd(Settings::default());
         let scratch = Scratch::new("empty");
@@ -61,7 +61,7 @@ fn right_passwords_work_once_the_only_server_is_filled() {
 }
 
 #[test]
-fn an_old_password_reaches_the_directory_once_after_the_server_is_filled() {
+fn an_old_password_reaches_the_directory_once_after_an_empty_server_has_its_entries_again() {
     let server = empty();
     let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", BRISK).start();
     let (front, phone) = (proxy.endpoint(), Slapd::dn("phone-0"));
@@ -79,7 +79,7 @@ fn an_old_password_reaches_the_directory_once_after_the_server_is_filled() {
 }
 
 #[test]
-fn rejections_by_an_empty_server_are_cleared_at_all_members_when_it_is_skipped() {
+fn failures_cached_from_an_empty_server_are_cleared_at_all_members_when_the_server_is_skipped() {
     let first = empty();
     let second = slapd(Settings::default());
     let scratch = Scratch::new("members");
@@ -87,7 +87,7 @@ fn rejections_by_an_empty_server_are_cleared_at_all_members_when_it_is_skipped()
     let start = |configuration: Configuration, number| {
         configuration.member(&cluster.member(number).with_seeds(&[cluster.address(1)]), "").start()
     };
-    // This member uses only the filled server, so any failure in its cache has come by gossip.
+    // This member uses only the server that has entries, so any failure in its cache has come by gossip.
     let other = start(Configuration::in_front_of(&second.endpoint()), 1);
     second.process().freeze();
     let proxy = start(two(&first, &second).section("upstreamPolicy", BRISK), 0);
@@ -111,7 +111,7 @@ fn rejections_by_an_empty_server_are_cleared_at_all_members_when_it_is_skipped()
 }
 
 #[test]
-fn a_replica_halfway_through_its_first_copy_is_skipped() {
+fn a_replica_halfway_through_its_initial_replication_is_skipped() {
     let whole = slapd(Settings { provides_sync: true, ..Settings::default() });
     let half = Slapd::start(&Settings::default());
     // The first write gives a provider its contextCSN.
@@ -133,7 +133,7 @@ fn the_service_account_detects_an_empty_server_where_anonymous_clients_see_nothi
 }
 
 #[test]
-fn correct_passwords_work_when_the_filled_server_is_back_while_the_other_is_empty() {
+fn correct_passwords_work_when_the_server_with_entries_is_back_while_the_other_is_empty() {
     let first = empty();
     let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
@@ -148,7 +148,7 @@ fn correct_passwords_work_when_the_filled_server_is_back_while_the_other_is_empt
 }
 
 #[test]
-fn the_help_desk_queries_a_server_that_is_not_empty() {
+fn the_explain_command_reads_the_account_from_a_server_that_is_not_empty() {
     let first = empty();
     let second = slapd(Settings::default());
     let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
@@ -186,7 +186,7 @@ fn a_server_whose_backend_is_down_is_detected_where_only_binds_show_it() {
 }
 
 #[test]
-fn searches_cached_from_an_empty_server_are_cleared_once_it_is_filled() {
+fn searches_cached_from_an_empty_server_are_cleared_once_it_has_its_entries_again() {
     let server = empty();
     let dn = Slapd::dn("person-0");
     let rules = format!("rules: [{{name: people, base: '{dn}', ttlSeconds: 600, negativeTTLSeconds: 600}}]");

@@ -51,7 +51,7 @@ fn at_the_standby_a_client_is_disconnected_after_a_rejected_write_but_not_for_re
 }
 
 #[test]
-fn a_refused_writer_that_never_pauses_is_disconnected_after_5_s() {
+fn a_client_whose_writes_the_standby_rejects_is_disconnected_after_5_s_if_it_never_pauses() {
     let primary = slapd(Settings::default());
     let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
@@ -102,7 +102,7 @@ fn standby() -> Slapd {
 }
 
 #[test]
-fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() {
+fn a_primary_that_looks_empty_to_anonymous_checks_is_used_after_the_standby_rejects_one_write() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let mut primary = slapd(strict);
     let standby = standby();
@@ -120,7 +120,7 @@ fn a_primary_that_hides_more_than_its_standby_is_used_after_one_refused_write() 
 }
 
 #[test]
-fn rejected_writers_that_reconnect_together_all_reach_a_primary_that_hides_its_entries() {
+fn clients_reconnecting_together_after_rejected_writes_all_reach_a_primary_that_hides_its_entries() {
     let strict =
         Settings { access: vec!["to * by self write by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
@@ -143,7 +143,7 @@ fn rejected_writers_that_reconnect_together_all_reach_a_primary_that_hides_its_e
     assert_eq!(codes, [0; 3]);
 }
 
-/// Answers no user login until three have arrived.
+/// A server script that answers no user login until three have arrived.
 #[derive(Default)]
 struct LogInTogether(AtomicUsize);
 
@@ -158,7 +158,7 @@ impl Script for LogInTogether {
 }
 
 #[test]
-fn a_writer_retests_a_primary_that_hides_its_entries_if_its_login_did_not_reach_it() {
+fn a_primary_that_hides_its_entries_is_tried_again_if_a_writing_client_could_not_reach_it() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
     let standby = standby();
@@ -174,7 +174,7 @@ fn a_writer_retests_a_primary_that_hides_its_entries_if_its_login_did_not_reach_
 }
 
 #[test]
-fn a_primary_that_lacks_only_the_service_account_is_used_after_one_refused_write() {
+fn a_primary_that_lacks_only_the_service_account_is_used_after_the_standby_rejects_one_write() {
     let writable = Settings { access: vec!["to * by self write by * read".to_owned()], ..Settings::default() };
     let primary = slapd(writable);
     let standby = standby();
@@ -190,7 +190,7 @@ fn a_primary_that_lacks_only_the_service_account_is_used_after_one_refused_write
 }
 
 #[test]
-fn an_empty_primary_gets_one_login_of_a_rejected_writer_and_its_rejection_is_not_passed_on() {
+fn after_a_rejected_write_an_empty_primary_is_tried_with_one_login_whose_rejection_is_withheld() {
     let primary = slapd(Settings { is_empty: true, ..Settings::default() });
     let standby = standby();
     let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));
@@ -207,7 +207,7 @@ fn an_empty_primary_gets_one_login_of_a_rejected_writer_and_its_rejection_is_not
 }
 
 #[test]
-fn the_administrator_who_logs_in_at_an_empty_primary_does_not_make_it_healthy() {
+fn a_root_dn_login_at_an_empty_primary_does_not_mark_the_primary_as_healthy() {
     let primary = slapd(Settings { is_empty: true, ..Settings::default() });
     let standby = standby();
     let proxy = two(&primary.endpoint(), &standby).start();

@@ -1,4 +1,4 @@
-//! Refused logins take a server out of use only if another one accepts the same password.
+//! Rejected logins take a server out of use only if another server accepts the same password.
 
 use std::io;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ fn a_server_that_rejects_a_password_that_another_accepts_is_skipped_for_all_user
 }
 
 #[test]
-fn right_passwords_work_soon_after_the_outage_of_a_backend_that_both_servers_share() {
+fn correct_passwords_work_soon_after_the_outage_of_a_password_backend_that_both_servers_share() {
     let mut servers = primary_and_standby("to * by * read");
     let site = Site::new(&mut servers, false);
     let (proxy, people) = (start(site.by_upstreams(), ""), [0, 1, 2, 3, 4, 5].map(|it| format!("person-{it}")));
@@ -143,9 +143,10 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
     assert_eq!(proxy.metric("bindproxy_upstream_sick", &[("reason", "logins_fail")]), 1.0);
 }
 
-/// The forwarder stands for a Service of Kubernetes, whose open connections stay with a pod that it has dropped.
+/// The forwarder imitates a Kubernetes Service, whose open connections stay with a pod even after the Service has
+/// dropped that pod.
 #[test]
-fn the_retry_of_a_known_good_password_avoids_the_connections_to_an_empty_pod() {
+fn the_retry_of_a_known_good_password_avoids_pooled_connections_to_an_empty_directory_pod() {
     let full = slapd(Settings::default());
     let empty = slapd(Settings { is_empty: true, ..Settings::default() });
     let service = Forwarder::start(full.endpoint().socket_address());

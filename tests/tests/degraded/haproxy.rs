@@ -1,4 +1,4 @@
-//! The balancer with which the tables of the manual compare the proxy.
+//! Runs HAProxy, the load balancer with which the manual's tables compare the proxy.
 
 use std::process::Command;
 
@@ -16,7 +16,7 @@ pub(crate) enum Front {
 }
 
 /// HAProxy is configured with the proxy's default times and thresholds, ends the sessions of a server that is down, and
-/// has the second server as a `backup`. The site needs TLS.
+/// has the second server as a `backup`. The test's directory servers must use TLS.
 pub(crate) fn start(site: &Site<'_>) -> (Process, Endpoint) {
     let (address, name) = (ports::free_address(), site.server_name());
     let server = |(number, name): (usize, &str)| {

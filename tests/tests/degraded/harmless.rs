@@ -1,4 +1,4 @@
-//! A health check must never make a working site worse.
+//! A health check must never make a working deployment worse.
 
 use std::io;
 use std::sync::Arc;
@@ -24,7 +24,8 @@ pub(crate) fn two(first: &Endpoint, second: &Slapd) -> Configuration {
     both.upstream("second", &second.endpoint(), "priority: 1").section("upstreamPolicy", BRISK)
 }
 
-/// Calls `meanwhile` until the server has had enough checks for any verdict.
+/// Calls `meanwhile` repeatedly, until the server has had enough health checks for the proxy to reach any conclusion
+/// about its health.
 pub(crate) fn during_checks(server: &Slapd, mut meanwhile: impl FnMut()) {
     let checks = || server.logged("SRCH attr=supportedControl");
     let before = checks();
@@ -43,7 +44,7 @@ fn with_rule(rule: &str) -> Settings {
 }
 
 #[test]
-fn a_directory_may_hide_its_base_entry() {
+fn a_server_that_hides_its_base_entry_is_not_marked_as_degraded() {
     let authc = Settings { global: "require authc", ..Settings::default() };
     for settings in
         [with_rule("to * by users read by * none"), with_rule("to * by users read by anonymous auth"), authc]
@@ -57,8 +58,8 @@ fn a_directory_may_hide_its_base_entry() {
 }
 
 #[test]
-fn access_rules_may_be_tightened_one_server_at_a_time() {
-    // The rule follows an attribute, so that it changes while the server runs.
+fn tightening_access_rules_one_server_at_a_time_does_not_disturb_clients() {
+    // The access rule depends on an attribute's value, so that the test can tighten it while the server runs.
     let rule = with_rule("to filter=(description=closed) by users read by * none\naccess to * by * read");
     let first = slapd(rule.clone());
     let second = slapd(rule);
@@ -76,7 +77,7 @@ fn access_rules_may_be_tightened_one_server_at_a_time() {
 }
 
 #[test]
-fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
+fn a_complete_replica_stays_in_use_if_it_hides_its_context_csn_or_keeps_it_in_a_subentry() {
     let provider = slapd(Settings { provides_sync: true, ..Settings::default() });
     // The first write gives a provider its contextCSN.
     let dn = provider.add_user("late", RIGHT);
@@ -85,7 +86,8 @@ fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
     for settings in [Settings { has_sync_subentry: true, ..replica.clone() }, Settings { access: hides, ..replica }] {
         let replica = Slapd::start(&settings);
         wait::until_true("the copy", PATIENCE, || login(&replica.endpoint(), &dn, RIGHT) == 0);
-        // The replica writes its contextCSN when the first copy is complete, and begins the second after that.
+        // The replica writes its contextCSN when its first replication pass is complete, and begins the second pass
+        // after that.
         let copies = || provider.logged("SRCH attr=* +");
         let before = copies();
         wait::until_true("the next copy", PATIENCE, || copies() > before);
@@ -96,7 +98,7 @@ fn a_complete_replica_may_hide_its_context_csn_or_keep_it_in_a_subentry() {
 }
 
 #[test]
-fn a_slow_search_is_not_cut_while_the_server_answers_checks() {
+fn a_slow_search_is_not_aborted_while_the_server_answers_health_checks() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let search = Hold::new(|request| request.asks_for("jpegPhoto"));
@@ -125,7 +127,7 @@ fn a_logged_in_client_stays_connected_while_the_only_server_refuses_new_connecti
 }
 
 #[test]
-fn no_client_can_get_a_server_marked_as_degraded_by_its_choice_of_names() {
+fn no_client_can_get_a_server_marked_as_degraded_by_its_choice_of_bind_names() {
     let first = slapd(Settings::default());
     let second = slapd(Settings::default());
     let front = Front::before(first.endpoint(), Arc::new(RefersAbroad));
@@ -139,7 +141,7 @@ fn no_client_can_get_a_server_marked_as_degraded_by_its_choice_of_names() {
     assert!(!is_degraded(&proxy), "{}", proxy.log());
 }
 
-/// slapd itself never answers a bind with a referral.
+/// A server script that answers binds with a referral, which slapd itself never does.
 struct RefersAbroad;
 
 impl Script for RefersAbroad {
@@ -152,11 +154,12 @@ impl Script for RefersAbroad {
     }
 }
 
-/// For exact counts of logins: a check that is a whole interval late logs the service account in again.
+/// A long health check interval, for tests that count logins exactly. A check that is a whole interval late logs the
+/// service account in again.
 const STEADY: &str = "healthCheck: {intervalSeconds: 3}";
 
 #[test]
-fn the_service_account_does_not_log_in_for_each_check() {
+fn the_service_account_does_not_log_in_for_each_health_check() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reader");
     let _proxy = with_service_account(
@@ -169,7 +172,7 @@ fn the_service_account_does_not_log_in_for_each_check() {
 }
 
 #[test]
-fn no_connection_is_kept_to_a_server_that_only_seemed_far_away() {
+fn the_idle_connection_kept_for_a_distant_server_is_closed_if_the_server_was_only_slow_for_a_while() {
     let server = slapd(Settings::default());
     let script = Arc::new(Sluggish(AtomicBool::new(true)));
     let front = Front::before(server.endpoint(), script.clone());
@@ -194,7 +197,8 @@ fn the_restart_of_a_distant_server_does_not_make_the_service_account_log_in_repe
     std::thread::sleep(std::time::Duration::from_secs(3));
     forwarder.set(State::Refused);
     forwarder.set(State::Open);
-    // Only three checks, so that the test ends well before the next policy discovery, which logs in too.
+    // Wait for only three health checks, so that the test ends well before the proxy next reads the lockout policies,
+    // for which the service account logs in too.
     let checks = || server.logged("SRCH attr=supportedControl");
     let earlier = checks();
     wait::until_true("three checks", PATIENCE, || checks() >= earlier + 3);

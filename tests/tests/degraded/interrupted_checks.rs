@@ -1,4 +1,4 @@
-//! A health check that a pause or a stalled database interrupts does not make an empty standby look healthy.
+//! A health check that a server's pause or a stalled database interrupts does not make an empty standby look healthy.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -16,16 +16,16 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::server::{RIGHT, Server};
 use crate::site::with_service_account;
 
-/// The checks are far enough apart that the pause interrupts only one of them.
+/// The health checks are far enough apart that the server's pause interrupts only one of them.
 const POLICY: &str = "requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 3, failureThreshold: 2}";
 
 #[test]
-fn a_login_waits_for_a_primary_that_pauses_during_its_check() {
+fn a_login_waits_for_a_primary_that_pauses_during_its_health_check() {
     pause_during_check(|configuration, _| configuration, "it does not show the entry");
 }
 
 #[test]
-fn a_login_waits_for_a_primary_that_pauses_before_the_service_account_is_checked() {
+fn a_login_waits_for_a_primary_that_pauses_before_the_health_check_tests_the_service_account() {
     pause_during_check(with_service_account, "it rejects the account directory.bindDN, which another server accepts");
 }
 

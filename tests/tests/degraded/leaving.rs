@@ -22,7 +22,7 @@ fn codes_to_end(client: &mut Connection) -> Vec<(u32, u32)> {
 }
 
 #[test]
-fn a_pool_is_disconnected_from_a_frozen_server_if_another_server_is_healthy() {
+fn pooled_clients_are_disconnected_from_a_frozen_server_if_another_server_is_healthy() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
         let server = slapd(Settings::default());
         let other = slapd(Settings::default());
@@ -46,7 +46,7 @@ fn a_pool_is_disconnected_from_a_frozen_server_if_another_server_is_healthy() {
 }
 
 #[test]
-fn a_pool_stays_connected_through_a_long_pause_of_the_only_server() {
+fn pooled_clients_stay_connected_through_a_long_pause_of_the_only_server() {
     for sharing in ["mode: Off", "mode: SameCredentials, connections: 1, afterMilliseconds: 0"] {
         let server = slapd(Settings::default());
         let clock = slapd(Settings::default());
@@ -76,15 +76,15 @@ fn idle_sessions_stay_at_a_server_that_refuses_new_connections_even_if_another_a
     let mut pool = [(); 8].map(|()| crowd::log_in(&proxy.endpoint(), &dn, RIGHT));
     let Server::Slapd(first) = &site.servers[0] else { panic!("not a slapd") };
     site.forwarders[0].set(State::Full);
-    // The third test of an open connection comes after about 20 s, which is 5 s after the clients would have been
-    // disconnected.
+    // The proxy's third test of an existing upstream connection comes after about 20 s, which is 5 s after the clients
+    // would have been disconnected.
     wait::until_true("three tests of an open connection", 3 * PATIENCE, || first.logged("SRCH attr=1.1") >= 3);
     assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "ldap0")]), 0.0);
     assert!(pool.iter_mut().all(|client| client.who_am_i() == format!("dn:{dn}")));
 }
 
 #[test]
-fn a_reset_of_all_connections_fails_at_most_one_login() {
+fn a_tcp_reset_of_all_upstream_connections_fails_at_most_one_login() {
     let first = Server::slapd();
     let second = Server::slapd();
     let mut servers = [first, second];

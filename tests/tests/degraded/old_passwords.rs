@@ -37,7 +37,7 @@ fn locking_at_five() -> Slapd {
     Slapd::start(&Settings { entries: entries() + &policy, ..Settings::default() })
 }
 
-/// People who have logged in through the members.
+/// A test deployment, with users who have logged in through its proxies.
 struct Site {
     servers: Vec<Slapd>,
     members: Vec<Proxy>,
@@ -93,7 +93,8 @@ impl Site {
         site
     }
 
-    /// No attribute shows the password change, just as none shows an outage.
+    /// Sets every user's password so that no attribute shows the change, just as no attribute shows an outage of the
+    /// password backend.
     fn set_passwords(&self, password: &str) {
         let changes: [(Change, &str, &[&[u8]]); 2] = [
             (Change::Replace, "userPassword", &[password.as_bytes()]),
@@ -131,10 +132,12 @@ impl Site {
         }
     }
 
-    /// Returns how many passwords have failed more than once, according to a single proxy's copy in memory.
+    /// Returns how many passwords have failed more than once, according to the copy of a single proxy's state file in
+    /// its runtime folder.
     fn saved_repeated_failures(&self) -> usize {
         let key = std::fs::read(self.files.join("key")).unwrap().try_into().unwrap();
-        // While a write is in progress, there are two copies, and the state file belongs to the older.
+        // While the state is being written, the runtime folder has two copies, and the state file matches the older
+        // one.
         let [copy] = &memory_copies(self.memory.path())[..] else { return 0 };
         let Ok(contents) = std::fs::read(copy) else { return 0 };
         let facts = format::open(&contents, &[&key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts;
@@ -164,7 +167,7 @@ fn cluster(shared: &Configuration, programs: &[PathBuf], cache: &str, files: &Sc
 }
 
 #[test]
-fn phones_whose_passwords_are_reset_at_once_cause_three_failures_at_most() {
+fn after_a_mass_password_reset_each_phone_with_an_old_password_causes_at_most_three_failures() {
     thread::scope(|scope| {
         for (servers, phones) in [(1, 3), (2, 6)] {
             scope.spawn(move || {
@@ -177,11 +180,11 @@ fn phones_whose_passwords_are_reset_at_once_cause_three_failures_at_most() {
     });
 }
 
-/// One member sees the outage. Half of the users then return to a member of the previous release, which also
-/// coordinates some names.
+/// One member sees the outage of the password backend. Half of the users then log in at a member that runs the previous
+/// release, and that coordinates the binds of some names.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn one_successful_extra_attempt_lets_all_users_log_in_at_all_members() {
+fn after_a_password_backend_outage_one_successful_retry_lets_all_users_log_in_at_all_members() {
     let previous = releases::previous().binary();
     let site = Site::of_programs(1, &[binary(), binary(), previous], 40, BRISK_TRIES, false);
     let fronts: Vec<Endpoint> = site.members.iter().map(Proxy::endpoint).collect();
@@ -199,7 +202,7 @@ fn one_successful_extra_attempt_lets_all_users_log_in_at_all_members() {
 }
 
 #[test]
-fn the_records_of_accounts_do_not_prolong_an_outage() {
+fn account_state_tracking_does_not_delay_logins_after_a_password_backend_outage() {
     let site = Site::start(1, 1, 20, BRISK_TRIES, true);
     site.set_passwords(BACKEND_DOWN);
     site.refused_rounds(3, Duration::from_millis(1_100));
@@ -208,7 +211,7 @@ fn the_records_of_accounts_do_not_prolong_an_outage() {
 }
 
 #[test]
-fn after_a_restart_the_users_affected_by_a_repaired_outage_can_log_in() {
+fn after_a_proxy_restart_users_rejected_during_a_password_backend_outage_can_log_in() {
     let kill: fn(&mut Site) = |site| {
         wait::until_true("the saved failures", 8 * PATIENCE, || site.saved_repeated_failures() >= site.people.len());
         site.members[0].crash_and_restart();
@@ -230,7 +233,7 @@ fn after_a_restart_the_users_affected_by_a_repaired_outage_can_log_in() {
 }
 
 #[test]
-fn restarts_give_the_phones_of_a_mass_reset_no_more_than_three_failures() {
+fn after_a_mass_password_reset_each_phone_causes_at_most_three_failures_despite_proxy_restarts() {
     thread::scope(|scope| {
         for (members, restarts) in [(1, 4), (3, 2)] {
             scope.spawn(move || {
@@ -249,14 +252,15 @@ fn restarts_give_the_phones_of_a_mass_reset_no_more_than_three_failures() {
 
 #[test]
 #[ignore = "takes ten minutes"]
-fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts() {
+fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts_after_a_password_reset() {
     thread::scope(|scope| {
         for (members, restarts) in [(1, 4), (3, 2)] {
             for phones in [3, 6, 200] {
                 scope.spawn(move || {
                     let mut site = Site::start(1, members, phones, "firstTTLSeconds: 10", false);
                     site.set_passwords("new");
-                    // The first restart comes while most phones still have their extra attempt.
+                    // The first restart comes while most phones have not used the one extra attempt that the proxy
+                    // grants if it suspects an outage.
                     site.refused_rounds(4, Duration::from_secs(5));
                     for _ in 0..restarts {
                         site.restart();
@@ -273,7 +277,7 @@ fn at_full_length_no_phone_causes_more_than_three_failures_through_restarts() {
 
 #[test]
 #[ignore = "takes ten minutes"]
-fn at_full_length_no_phone_causes_more_than_three_failures() {
+fn at_full_length_no_phone_causes_more_than_three_failures_after_a_mass_password_reset() {
     thread::scope(|scope| {
         for (servers, members) in [(1, 1), (2, 1), (2, 3)] {
             for phones in [3, 6, 200] {
@@ -292,7 +296,7 @@ fn at_full_length_no_phone_causes_more_than_three_failures() {
 
 #[test]
 #[ignore = "takes four minutes"]
-fn at_full_length_twenty_people_are_back_within_a_minute_of_an_outage() {
+fn at_full_length_twenty_people_are_back_within_a_minute_of_an_outage_of_the_password_backend() {
     thread::scope(|scope| {
         for (servers, members, has_service_account) in [(1, 1, false), (2, 1, false), (2, 3, false), (1, 3, true)] {
             scope.spawn(move || {

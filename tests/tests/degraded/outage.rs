@@ -1,4 +1,4 @@
-//! A crowd keeps trying to log in while all servers are silent. `make outage` runs this.
+//! Many clients keep trying to log in while all servers are silent. `make outage` runs this.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, sleep};
@@ -63,7 +63,7 @@ fn a_long_silence_of_all_servers_does_not_accumulate_sockets_or_memory() {
     let (recovery, logins) = (last_failure.into_inner().saturating_sub(returned), logins.into_inner());
     println!("the last login failed {recovery:.1?} after the return, and {logins} succeeded");
     let [_, first, second, _] = peaks;
-    // While requests wait, each has its own socket and an attempt at each server.
+    // While requests wait, each has its own client socket and a connection attempt to each server.
     assert!(first.0 <= 3 * CLIENTS + 100 && second.0 <= CLIENTS && second.1 <= first.1 * 11 / 10, "{peaks:?}");
     assert!(recovery <= Duration::from_secs(10) && logins >= CLIENTS as u64);
 }

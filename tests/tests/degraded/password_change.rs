@@ -1,4 +1,5 @@
-//! A password filter takes longer than the proxy or the client waits, and the change is carried out all the same.
+//! The directory's password filter delays a password change for longer than the proxy or the client waits, but the
+//! change is still carried out.
 
 use std::io;
 use std::sync::Arc;
@@ -76,11 +77,11 @@ fn the_new_password_works_after_the_proxy_has_given_up_on_the_change() {
 }
 
 #[test]
-fn the_new_password_works_after_the_client_has_left() {
+fn the_new_password_works_after_the_client_has_disconnected_during_the_change() {
     new_password_works_afterwards(|dn| request::replace_password(dn, "new"), false, 0);
 }
 
 #[test]
-fn the_new_password_works_after_a_client_that_sent_only_its_hash_has_left() {
+fn the_new_password_works_after_a_client_that_set_it_as_a_hash_has_disconnected_during_the_change() {
     new_password_works_afterwards(|dn| request::replace_password(dn, "{SHA}wqawPxkN+ytKqR+K+NR3qbw0Adw="), false, 1);
 }

@@ -16,7 +16,7 @@ use bindproxy_tests::{crowd, ports};
 use crate::server::{PERSONS, RIGHT, Server, slapd};
 use crate::site::{BRISK, Site};
 
-/// `connectTimeoutSeconds` keeps its default, and a busy machine cannot make the wait too short.
+/// A long request timeout, which a busy machine cannot exceed. `connectTimeoutSeconds` keeps its default.
 const LONG_WAIT: &str = "requestTimeoutSeconds: 60";
 
 /// Begins `count` logins, one every `gap`, then calls `meanwhile`, and returns their results, or `None` for
@@ -51,12 +51,12 @@ fn logins_wait_for_the_only_server_while_it_pauses() {
 }
 
 #[test]
-fn a_primary_that_stalls_loses_no_writer_to_its_read_only_standby() {
+fn writing_clients_do_not_move_to_a_read_only_standby_while_the_primary_stalls() {
     stall_beside_standby(|site| (site.by_upstreams(), None));
 }
 
 #[test]
-fn a_stalled_primary_from_an_srv_record_also_loses_no_writer_to_its_standby() {
+fn writing_clients_do_not_move_to_the_standby_while_a_primary_from_an_srv_record_stalls() {
     stall_beside_standby(|site| {
         let (configuration, names) = site.by_srv();
         (configuration, Some(names))
@@ -69,7 +69,8 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
     let standby = slapd(read_only);
     let mut servers = [primary, Server::Slapd(standby)];
     let site = Site::new(&mut servers, true);
-    // The standby's turn comes a second after `connectTimeoutSeconds`, which a busy machine must not reach.
+    // The proxy tries the standby one second after `connectTimeoutSeconds`, so that timeout is set too long for a busy
+    // machine to reach.
     let policy = format!("{LONG_WAIT}, connectTimeoutSeconds: 30, healthCheck: {{intervalSeconds: 300}}");
     let (configuration, _names) = configure(&site);
     let proxy = configuration.section("upstreamPolicy", &policy).start();
@@ -90,7 +91,7 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
     assert_eq!(site.servers[1].binds().iter().sum::<usize>(), 0, "logins at the standby");
 }
 
-/// Even a fraction of this request timeout would exceed the test's timeout.
+/// The request timeout is so long that waiting for even a fraction of it would exceed the test's timeout.
 #[test]
 fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
     let primary = Server::slapd();
@@ -119,7 +120,7 @@ fn a_burst_of_logins_succeeds_at_a_server_that_takes_longer_than_the_connect_tim
 }
 
 #[test]
-fn logins_work_in_a_rolling_restart_that_is_faster_than_the_checks() {
+fn logins_work_during_a_rolling_restart_of_the_servers_that_is_faster_than_the_health_checks() {
     let first = Server::slapd();
     let second = Server::slapd();
     let mut servers = [first, second];
@@ -148,7 +149,7 @@ fn logins_wait_for_a_primary_that_pauses_rather_than_fail_at_an_empty_standby() 
 }
 
 #[test]
-fn after_a_long_silence_logins_fail_without_connecting_until_the_server_is_back() {
+fn after_a_long_server_hang_logins_fail_without_connection_attempts_until_the_server_is_back() {
     let mut servers = [Server::slapd()];
     let site = Site::new(&mut servers, true);
     let address = ports::free_address();

@@ -58,7 +58,7 @@ impl Program {
         Self { name, success, child, log, _files: files }
     }
 
-    /// Makes one look-up. An error has the program's last warnings.
+    /// Makes the program search once. An error contains the program's last warnings.
     pub(crate) fn look_up(&mut self) -> Result<(), String> {
         // Ignore a write error: if the program has exited, its log has ended too.
         let _ = self.child.stdin.as_mut().unwrap().write_all(b"x\n");

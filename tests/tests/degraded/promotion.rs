@@ -27,7 +27,7 @@ fn listing(servers: &[(&str, &Slapd, u32)], scratch: &Scratch) -> Configuration 
     with_service_account(upstreams, scratch)
 }
 
-/// The standby gets the new password of the service account only after it has rejected it.
+/// The standby gets the service account's new password only after it has rejected that password.
 fn guesses_lock_no_user_after_a_promotion(keeps_old_primary: bool) {
     let [primary, standby] = [(); 2].map(|()| slapd(Settings::default()));
     let (service_account, user, scratch) = (Slapd::dn("reader"), Slapd::dn("person-0"), Scratch::new("promotion"));
@@ -67,7 +67,7 @@ fn soft_lockout_works_at_a_lagging_standby_once_the_primary_is_demoted() {
 }
 
 #[test]
-fn no_client_changes_its_password_on_a_server_that_was_removed_by_force() {
+fn no_client_can_change_its_password_on_a_server_that_a_forced_reload_has_removed() {
     let (removed, dn) = (slapd(Settings::default()), Slapd::dn("person-0"));
     let proxy = Configuration::in_front_of(&removed.endpoint()).start();
     let mut client = crowd::log_in(&proxy.endpoint(), &dn, RIGHT);
@@ -88,7 +88,7 @@ fn a_standby_that_is_down_prompts_no_advice_to_set_the_lockout_policy() {
     running.wait_for_gauge("bindproxy_lockout_safe", &[], 1.0);
     standby.stop();
     running.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "standby")], 0.0);
-    // A reload starts the policy discovery that is otherwise due once a minute.
+    // A reload makes the proxy read the lockout policies, which it otherwise does once a minute.
     running.reconfigure(&both.clone().section("cache", "ttlSeconds: 901"));
     for proxy in [running, both.start()] {
         wait::until_true("the survey", PATIENCE, || proxy.log().contains("the state of accounts cannot be read"));

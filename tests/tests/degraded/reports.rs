@@ -19,7 +19,7 @@ use crate::server::{Server, slapd};
 use crate::site::{BRISK, Site, with_service_account};
 use crate::suffixes::empty_and_filled;
 
-/// Returns the output of `check --connect` for the configuration of this proxy.
+/// Returns the output of `check --connect` for the configuration of the given proxy.
 fn check(proxy: &Proxy) -> String {
     let mut check = Command::new(proxy::binary());
     process::outcome(check.args(["check", "--connect", "--config"]).arg(proxy.file())).1
@@ -29,7 +29,7 @@ fn health_warnings(proxy: &Proxy) -> Vec<String> {
     check(proxy).lines().filter(|line| line.contains("health of")).map(str::to_owned).collect()
 }
 
-/// Takes 6 s for each login of the service account.
+/// Makes the directory take 6 s to answer each login of the service account.
 struct SlowServiceLogin;
 
 impl Script for SlowServiceLogin {
@@ -42,7 +42,7 @@ impl Script for SlowServiceLogin {
 }
 
 #[test]
-fn check_gives_policy_discovery_as_much_time_as_the_proxy_does() {
+fn the_check_command_gives_lockout_policy_discovery_as_much_time_as_the_proxy_does() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reports");
     let front = Front::before(server.endpoint(), Arc::new(SlowServiceLogin));
@@ -53,7 +53,7 @@ fn check_gives_policy_discovery_as_much_time_as_the_proxy_does() {
 }
 
 #[test]
-fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
+fn the_check_command_warns_of_a_skipped_server_in_the_same_words_as_the_proxy() {
     let strict = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let copied = || Settings { provides_sync: true, ..Settings::default() };
     for (first, second, has_service_account, expected) in [
@@ -63,7 +63,7 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
     ] {
         let first = slapd(first);
         let second = slapd(second);
-        // The first write gives a provider its contextCSN.
+        // A replication provider has no contextCSN until its first write.
         second.add_user("late", "any");
         let (both, scratch) = (two(&first.endpoint(), &second), Scratch::new("reports"));
         let proxy = if has_service_account { with_service_account(both, &scratch) } else { both }.start();
@@ -78,7 +78,7 @@ fn check_warns_of_the_server_that_the_proxy_skips_in_the_same_words() {
 }
 
 #[test]
-fn check_is_silent_about_equal_servers_and_names_a_suffix_that_only_one_has() {
+fn the_check_command_warns_of_a_suffix_with_entries_on_only_one_server_but_not_of_equal_servers() {
     let server = slapd(Settings::default());
     let [empty, filled] = empty_and_filled();
     let warnings = |first: &Slapd| health_warnings(&two(&first.endpoint(), &filled).start());

@@ -10,7 +10,7 @@ use crate::programs::Program;
 use crate::server::slapd;
 
 #[test]
-fn idle_programs_connect_again_without_an_error() {
+fn idle_applications_reconnect_without_an_error_after_a_directory_or_proxy_restart() {
     let mut server = slapd(Settings::default());
     let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
     let mut proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", policy).start();
@@ -21,7 +21,7 @@ fn idle_programs_connect_again_without_an_error() {
     server.stop();
     server.start_again();
     proxy.wait_for_gauge("bindproxy_connections_active", &[], 0.0);
-    // The port is closed if the proxy has noticed the outage, until its next probe.
+    // If the proxy has noticed the outage, its LDAP port stays closed until it next probes the directory.
     wait::until_true("the port", PATIENCE, || TcpStream::connect(proxy.endpoint().socket_address()).is_ok());
     assert_eq!(look_up(), [Ok(()), Ok(())], "after a restart of the directory");
     proxy.restart();

@@ -1,5 +1,5 @@
-//! Stories that are drawn from a seed: two or three real servers, default settings, and one server fault after the
-//! other.
+//! Random scenarios that are generated from a seed: two or three real servers, default settings, and one server failure
+//! after the other.
 //!
 //! `make sick` runs new seeds.
 
@@ -17,9 +17,10 @@ use crate::clients::Clients;
 use crate::server::{PHONES, RIGHT, Server, accounts};
 use crate::site::{ILLNESSES, Illness, Site, with_service_account};
 
-/// Two checks make a server count as up again.
+/// The proxy needs two successful health checks to consider a server up again.
 const RECOVERY: Duration = Duration::from_secs(12);
-/// From the address of a failing device, soft lockout guarantees only that the user's second attempt succeeds.
+/// The user has a separate address. From the address of a device with an old password, soft lockout guarantees only
+/// that the user's second attempt succeeds.
 const USER: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 /// The failures that the manual allows for an old password: the first one, and one for a bind whose answer was lost.
 const MAX_FAILURES: usize = 2;
@@ -32,7 +33,7 @@ struct Story {
     strategy: &'static str,
     sharing: &'static str,
     protection: Protection,
-    /// The faults, each with the number of its server.
+    /// The server failures to simulate, each with the index of the affected server.
     steps: Vec<(usize, Illness)>,
 }
 
@@ -59,7 +60,8 @@ pub(crate) fn asked(variable: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))
 }
 
-/// Runs the `usual` seeds concurrently with one step each, or whole stories for the requested time.
+/// Runs the `usual` seeds concurrently with one server failure each. If a duration was requested, runs full-length
+/// scenarios for that time instead.
 fn promise_holds(test: &str, usual: &[u64], servers: usize, start: fn() -> Server) {
     let (watch, time) = (Stopwatch::start(), asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60)));
     let (next, broken) = (AtomicU64::new(asked("SEED").unwrap_or(0)), AtomicU64::new(0));
@@ -105,7 +107,7 @@ impl Story {
             strategy: ["Priority", "Priority", "RoundRobin", "LeastConnections", "Affinity"].choose(rng).unwrap(),
             sharing: ["mode: WhenNeeded", "mode: SameCredentials, connections: 1"].choose(rng).unwrap(),
             protection: *[Protection::Cache, Protection::Directory, Protection::SoftLockout].choose(rng).unwrap(),
-            // Clients begin at the first server.
+            // Clients begin at the first server, so the first failure affects that server.
             steps: (0..steps)
                 .map(|step| (rng.random_range(0..servers.min(step + 1)), *illnesses.choose(rng).unwrap()))
                 .collect(),

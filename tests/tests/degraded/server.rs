@@ -1,4 +1,4 @@
-//! Real servers with the same people, and what can be done to them.
+//! Real directory servers with identical user accounts, and the ways to break and repair them.
 
 use bindproxy_tests::directory_server_389::DirectoryServer389;
 use bindproxy_tests::front::{self, Entry};
@@ -56,7 +56,7 @@ impl Server {
         server
     }
 
-    /// Ends the failures and the locks of an earlier story.
+    /// Clears the failure counts and lockouts that an earlier scenario left behind.
     pub(crate) fn start_afresh(&mut self) {
         match self {
             Self::Slapd(_) => *self = Self::slapd(),
@@ -102,7 +102,7 @@ impl Server {
         }
     }
 
-    /// slapd is rebuilt. 389 DS loses its entries while it runs.
+    /// Removes all entries from the server: slapd is rebuilt empty, and 389 DS loses its entries while it runs.
     pub(crate) fn empty(&mut self) {
         match self {
             Self::Slapd(server) => server.rebuild(),
@@ -117,7 +117,8 @@ impl Server {
         }
     }
 
-    /// slapd becomes a proxy for a dead server. 389 DS refers its clients elsewhere, as it does during initialization.
+    /// Makes the server run without its database. slapd becomes a proxy for a dead server. 389 DS refers its clients
+    /// elsewhere, as it does during initialization.
     pub(crate) fn lose_database(&mut self) {
         match self {
             Self::Slapd(server) => server.lose_link(""),

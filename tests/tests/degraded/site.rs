@@ -16,11 +16,12 @@ use bindproxy_tests::slapd::Slapd;
 use crate::clients::Clients;
 use crate::server::{RIGHT, Server};
 
-/// The manual promises that all clients are served again within this time.
+/// The manual promises that all clients are served again within this time after a server fails.
 pub(crate) const PROMISE: Duration = Duration::from_secs(30);
 /// How long all clients must keep being served after [`PROMISE`].
 const CALM: Duration = Duration::from_secs(5);
-/// Health checks at a fifth of the default interval, for the tests that are not about the guarantee of 30 s.
+/// Health checks at a fifth of the default interval, for the tests that are not about the guarantee of failover within
+/// 30 s.
 pub(crate) const BRISK: &str = "healthCheck: {intervalSeconds: 1}";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +45,7 @@ pub(crate) const ILLNESSES: [Illness; 9] = {
 
 pub(crate) struct Site<'a> {
     pub(crate) servers: &'a mut [Server],
-    /// All have the same port.
+    /// One forwarder for each server. All forwarders listen on the same port.
     pub(crate) forwarders: Vec<Forwarder>,
     /// The CAs of all servers. `None` without TLS.
     ca_file: Option<PathBuf>,
@@ -81,7 +82,7 @@ impl<'a> Site<'a> {
         self.forwarders.iter().map(endpoint).collect()
     }
 
-    /// Returns a configuration with an upstream for each server, the first being the best.
+    /// Returns a configuration with an upstream for each server, of which the first is preferred.
     pub(crate) fn by_upstreams(&self) -> Configuration {
         self.endpoints().iter().enumerate().fold(Configuration::default(), |all, (number, endpoint)| {
             all.upstream(&format!("ldap{number}"), endpoint, &format!("priority: {number}"))
@@ -111,7 +112,7 @@ impl<'a> Site<'a> {
         (configuration, names)
     }
 
-    /// Like [`Self::by_dns`], with one upstream whose SRV records have the priorities.
+    /// Like [`Self::by_dns`], with one upstream whose SRV records list the servers with their priorities.
     pub(crate) fn by_srv(&self) -> (Configuration, Names) {
         let (_, names) = self.by_dns();
         let record = |(priority, forwarder): (u16, &Forwarder)| Service {
@@ -162,7 +163,7 @@ impl<'a> Site<'a> {
         match illness {
             Illness::Frozen => server.process().thaw(),
             Illness::Empty => {
-                // An import takes the database out of use.
+                // The import that restores the entries makes the database unavailable, so refuse connections meanwhile.
                 forwarder.set(State::Refused);
                 server.restore();
             }
@@ -172,7 +173,7 @@ impl<'a> Site<'a> {
         forwarder.set(State::Open);
     }
 
-    /// Injects a fault at a server, and returns the time until all clients were served again.
+    /// Makes a server fail in the given way, and returns the time until all clients were served again.
     pub(crate) fn suffer(&mut self, number: usize, illness: Illness, clients: &Clients) -> Result<Duration, String> {
         let since = clients.now();
         self.infect(number, illness);
@@ -183,7 +184,7 @@ impl<'a> Site<'a> {
     }
 }
 
-/// Adds the service account.
+/// Adds the proxy's service account to the configuration.
 pub(crate) fn with_service_account(configuration: Configuration, scratch: &Scratch) -> Configuration {
     let file = scratch.write("reader-password", RIGHT);
     configuration

@@ -1,4 +1,4 @@
-//! A suffix that fails at one server matters only if clients use it.
+//! A suffix that one server cannot serve causes a failover only if clients use that suffix.
 
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::slapd::{GUEST, SecondSuffix, Settings, Slapd};

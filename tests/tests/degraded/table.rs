@@ -1,4 +1,5 @@
-//! Runs each kind of fault once, at the first of two servers and with default settings. `make sick-table` adds haproxy.
+//! Simulates each kind of server failure once, at the first of two servers and with default settings. `make sick-table`
+//! measures haproxy for comparison.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use crate::haproxy::{self, Front};
 use crate::server::Server;
 use crate::site::{ILLNESSES, Illness, Site};
 
-/// Just after the second health check, which is the worst moment for both the proxy and haproxy.
+/// When the server fails: just after the second health check, which is the worst moment for both the proxy and haproxy.
 const ONSET: Duration = Duration::from_millis(5_500);
 
 type Start = fn() -> Server;

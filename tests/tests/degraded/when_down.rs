@@ -1,4 +1,5 @@
-//! `whenDown`: a client with several addresses goes on to the next only if the connection fails.
+//! Tests the `whenDown` option, which decides what a listener does while no directory server is up. A client with
+//! several LDAP addresses tries the next one only if its connection fails.
 
 use std::process::Command;
 

@@ -19,7 +19,7 @@ pub(crate) fn add_rule(directory: &DirectoryServer389, service_account: &str) {
     directory.modify(PEOPLE, &[(Change::Add, "aci", &[rule.as_bytes()])]);
 }
 
-/// On a server of its own, because other tests add people whom everybody may read.
+/// This test has its own server, because other tests add user entries that everybody may read.
 #[test]
 fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     let directory = &DirectoryServer389::start_without_tls();
@@ -38,8 +38,8 @@ fn the_suggested_access_rule_is_needed_and_enough_to_read_accounts() {
     assert!(reading.explain("Hugo Brandt")["account"].is_object());
 }
 
-/// The proxy retries a service account that is missing, so it must not mistake an incorrect password for a missing
-/// account.
+/// The proxy retries the login of its service account if that account does not exist, so it must not mistake an
+/// incorrect password for a missing account.
 #[test]
 fn a_missing_service_account_is_distinguished_from_a_hidden_one() {
     let directory = &DirectoryServer389::start_without_tls();

@@ -7,7 +7,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::every_directory::settled::start;
 
 #[test]
-fn the_lines_that_explain_names_are_in_the_access_log() {
+fn the_log_lines_that_explain_says_to_search_for_appear_in_the_directorys_access_log() {
     let server = crate::directory();
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("fails-directly", "right");

@@ -21,9 +21,9 @@ const GUIDE: &str = include_str!("../../../docs/prepare-389-ds.md");
 const LIMIT: usize = 30;
 const NAMES_OF_ALICE: [&str; 2] = ["alice", "alice@corp.example"];
 
-/// On a server of its own, because the limit is the server's.
+/// This test has its own server, because the look-through limit applies to the whole server.
 #[test]
-fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_applied() {
+fn help_desk_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_applied() {
     let directory = &DirectoryServer389::start_without_tls();
     directory.turn_access_log_off();
     let set =
@@ -85,7 +85,7 @@ fn the_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_
     }
     let locked = run(proxy, &["offenders", "--locked"]);
     assert!(locked.matches("is locked").count() == 2 && !locked.contains("may be missing"), "{locked}");
-    // The auditor looks for locks at its start, and then only once a minute.
+    // The audit task searches for locked accounts at startup, and then only once a minute.
     proxy.restart();
     wait::until_true("the event of the lock", PATIENCE, is_audited);
 }
@@ -97,7 +97,7 @@ fn lock(directory: &DirectoryServer389, dn: &str) {
     assert!(directory.locked(dn));
 }
 
-/// Returns the HTTP status with which the page answers the right password.
+/// Signs in to the status page with the correct password, and returns the HTTP status.
 fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
     let curl = |arguments: &[&str]| {
         let mut command = Command::new("curl");

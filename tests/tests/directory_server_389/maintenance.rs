@@ -13,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 use crate::accounts::add_rule;
 
-/// Runs a task of the server, and calls `meanwhile` until it has ended.
+/// Runs a 389 DS task, such as an import, and calls `meanwhile` until the task has ended.
 fn run_task(server: &DirectoryServer389, kind: &str, fields: &[(&str, &str)], mut meanwhile: impl FnMut()) {
     let dn = format!("cn=maintenance,cn={kind},cn=tasks,cn=config");
     let usual = [("objectClass", "extensibleObject"), ("nsInstance", "userroot")];

@@ -17,7 +17,8 @@ fn the_rejection_of_a_disabled_account_is_not_cached() {
     });
 }
 
-/// The answer is 49 with a diagnostic message which says that the password was correct but has expired.
+/// 389 DS answers with result code 49, and a diagnostic message which says that the password was correct but has
+/// expired.
 #[test]
 fn the_rejection_of_an_expired_password_is_not_cached() {
     ends_at_once(&State {
@@ -47,9 +48,9 @@ fn an_empty_password_costs_no_failure() {
     assert_eq!(server.failures(&dn), 0);
 }
 
-/// The server refuses the controls of a bind that follows one of version 2 on the same connection.
+/// 389 DS rejects the controls of a bind that follows an LDAPv2 bind on the same connection.
 #[test]
-fn a_bind_of_version_3_succeeds_after_one_of_version_2() {
+fn an_ldapv3_bind_succeeds_after_an_ldapv2_bind() {
     let (server, proxy) = setting();
     let dn = server.add_user("both-versions", "right");
     let mut client = proxy.endpoint().connect();
@@ -58,7 +59,7 @@ fn a_bind_of_version_3_succeeds_after_one_of_version_2() {
 }
 
 #[test]
-fn sasl_plain_reaches_the_directory_every_time() {
+fn a_sasl_plain_bind_reaches_the_directory_every_time() {
     let (server, proxy) = setting();
     let dn = server.add_user("plain-sasl", "right");
     let bind = |password: &str| {
@@ -71,7 +72,7 @@ fn sasl_plain_reaches_the_directory_every_time() {
     for _ in 0..3 {
         assert_eq!(bind("wrong"), 49);
     }
-    // The differential test may bind in the same way meanwhile.
+    // The count may be higher, because the `differential` test may send the same kind of bind concurrently.
     assert!(counted() - before >= 3, "the directory is asked every time");
     assert_eq!(bind("right"), 0);
 }

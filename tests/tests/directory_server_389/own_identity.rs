@@ -28,7 +28,8 @@ fn no_client_inherits_the_identity_of_the_proxys_certificate() {
         assert_eq!(client.bind(&dn, "right"), 0);
         assert_eq!(client.who_am_i(), format!("dn: {dn}"));
     }
-    // The clients that stay use up the idle connections, so that these binds are the first requests on new ones.
+    // Clients that stay connected use up the proxy's idle directory connections, so that each bind below is the first
+    // request on a new connection.
     let mut staying = Vec::new();
     for (name, password) in [(dn.as_str(), "mistyped"), (&dn, ""), ("not a DN", "any"), ("", "any"), ("", "")] {
         for _ in 0..3 {

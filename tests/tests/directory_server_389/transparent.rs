@@ -42,7 +42,8 @@ fn operations_of_389_ds_pass_unchanged() {
                 request::extended(request::WHO_AM_I, None),
             ],
         ),
-        // A page says how many entries there are, so its base is one to which no other test adds.
+        // Each page of results includes the total number of entries, so search a base to which no other test adds
+        // entries.
         first_page(MANAGER, MANAGER_PASSWORD, &add_list(server, "t-paged")),
     ];
     compare(&server.endpoint(), &proxy.endpoint(), &scenes);

@@ -27,7 +27,7 @@ pub(crate) fn add_list(server: &dyn TestDirectory, name: &str) -> String {
     base
 }
 
-/// With one worker, the next client gets the connection that the last one has left.
+/// With one worker thread, each client gets the directory connection that the previous client released.
 fn proxy(server: &DirectoryServer389, sharing: &str) -> Proxy {
     let policy = format!("sharing: {{{sharing}}}");
     Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", &policy).argument("--workers=1").start()
@@ -44,7 +44,7 @@ fn read_the_first_page(connection: &mut Connection, base: &str) {
     assert_eq!((page.end, page.entries, cookie.is_empty()), (SUCCESS, 1, false));
 }
 
-/// Lets the clients search until the time limit has long passed.
+/// Lets the clients search until the time limit of the unfinished paged search has long passed.
 fn go_on_searching(clients: &mut [Connection], base: &str) -> Vec<End> {
     let mut ends = Vec::new();
     for _ in 0..TIME_LIMIT_SECONDS + 3 {
@@ -75,7 +75,7 @@ fn an_unfinished_paged_search_does_not_disconnect_later_clients_by_default() {
 }
 
 #[test]
-fn an_unfinished_paged_search_does_not_disconnect_later_clients_without_sharing() {
+fn an_unfinished_paged_search_does_not_disconnect_later_clients_without_connection_sharing() {
     the_next_clients_stay_connected("unfinished-off", "mode: Off", true);
 }
 
@@ -116,7 +116,8 @@ fn other_clients_keep_a_shared_connection_after_a_client_stops_paging_and_stays(
     the_others_keep_the_shared_connection("unfinished-stays", Some);
 }
 
-/// On another connection, 389 DS would end the search with success before its last entry.
+/// If the proxy continued the paged search on another connection, 389 DS would end it with success before its last
+/// entry.
 #[test]
 fn an_anonymous_client_that_loses_its_connection_between_two_pages_is_disconnected() {
     let server = DirectoryServer389::shared();

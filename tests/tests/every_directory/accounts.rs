@@ -1,4 +1,4 @@
-//! The proxy reads the state of accounts. The directory's own counter is the oracle.
+//! The proxy reads the state of accounts. The tests compare it with the directory's own failure count.
 
 use bindproxy_tests::reading::{Reading, check};
 use bindproxy_tests::stale_device::login;
@@ -9,7 +9,7 @@ use super::settled::wait_for_survey;
 use crate::QUIRKS;
 
 #[test]
-fn explain_agrees_with_the_directory() {
+fn explain_shows_the_same_failure_count_and_lock_state_as_the_directory() {
     let (directory, _) = setting();
     let service_account = directory.add_user("reader", "reader-password");
     (QUIRKS.let_read)(&service_account);
@@ -39,12 +39,13 @@ fn explain_agrees_with_the_directory() {
     assert_eq!(agrees(false), 0);
     let answer = directory.admin().ask(&(QUIRKS.password_resets)(&dn, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");
-    // 389 DS writes the time of a change after it has answered.
+    // 389 DS writes the time of a password change only after it has answered the request.
     wait::until_true("the change to show", PATIENCE, || reading.explain(&dn)["account"]["passwordChanged"].is_string());
 
     let (status, output) = check(&reading.proxy);
     assert_eq!(status, Some(0), "{output}");
-    // The differential test gives its accounts at Samba a fine-grained policy, which only administrators read.
+    // With Samba, the `differential` test gives its accounts a fine-grained password policy, which only administrators
+    // can read.
     let hides_policy = output.contains("let the account read the fine-grained password policies");
     assert!(hides_policy || output.contains("ok    accounts of directory: their state can be read"), "{output}");
     assert!(reading.has_access(), "{}", reading.access());
@@ -62,7 +63,7 @@ fn a_wrong_password_of_the_service_account_is_tried_once() {
         assert!(said["error"].as_str().expect("an error").contains("rejects directory.bindDN"), "{said}");
     }
     assert_eq!(reading.access()["reason"], "CredentialsRefused");
-    // After a reload, the password is still known-bad.
+    // After a reload, the proxy still knows that the service account's password is incorrect.
     reading.proxy.reload();
     wait::until_true("the reload", PATIENCE, || reading.proxy.log().contains("configuration reloaded"));
     assert!(reading.explain(&service_account)["error"].is_string());

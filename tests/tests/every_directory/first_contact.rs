@@ -1,4 +1,5 @@
-//! What `check --connect` says about a new configuration. The directory's own counter is the oracle.
+//! What `check --connect` says about a new configuration. The tests verify it against the directory's own failure
+//! count.
 
 use std::process::Command;
 
@@ -32,7 +33,8 @@ impl Contact {
         Self { files, text }
     }
 
-    /// Returns whether the check passes, and its output. `more` follows the fields of `directory`.
+    /// Returns whether `check --connect` passes, and its output. `more` is appended to the configuration after the
+    /// fields of its `directory` section.
     pub(crate) fn check(&self, more: &str) -> (bool, String) {
         let file = self.files.write("bindproxy.yaml", format!("{}{more}", self.text));
         let (status, output) = process::outcome(Command::new(binary()).args(["check", "--connect", "-c"]).arg(file));
@@ -46,12 +48,12 @@ impl Contact {
     }
 }
 
-/// Adds an account that may read the others, and returns its DN.
+/// Adds an account that may read other accounts, and returns its DN.
 fn service_account(name: &str, password: &str) -> (String, Contact) {
     let (directory, _) = setting();
     let dn = directory.add_user(name, password);
-    // The service account's own entry proves nothing, and 389 DS shows that it tracks password changes only after a
-    // change.
+    // Add a second account and change its password. Reading its own entry does not prove that the service account can
+    // read others, and 389 DS shows that it tracks password changes only after a change.
     let other = directory.add_user(&format!("{name}-2"), "old");
     let answer = directory.admin().ask(&(QUIRKS.password_resets)(&other, "new")[0]);
     assert_eq!(answer.code(), 0, "{answer:?}");

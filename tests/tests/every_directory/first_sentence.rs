@@ -1,4 +1,4 @@
-//! The first sentence of `explain` is true. The oracle is a direct bind with the right password.
+//! The first sentence of `explain` is true. The tests verify it by binding with the correct password without the proxy.
 
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::reading::ask;
@@ -16,7 +16,7 @@ pub(crate) fn sentence(proxy: &Proxy, who: &str) -> String {
     explained["sentence"].as_str().unwrap().to_owned()
 }
 
-/// Returns the sentence about an account whose right password the directory refuses.
+/// Returns the first sentence of `explain` for an account whose correct password the directory rejects.
 #[track_caller]
 pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &str) -> String {
     let said = sentence(proxy, dn);
@@ -29,8 +29,8 @@ pub(crate) fn about_refused(directory: &dyn TestDirectory, proxy: &Proxy, dn: &s
     said
 }
 
-/// Checks the sentence about a new account before and after `obstacle`, and after its user has tried repeatedly. `{}`
-/// in `expected` stands for the user.
+/// Checks the first sentence of `explain` for a new account: before and after `obstacle` prevents its login, and after
+/// its user has tried repeatedly. `{}` in `expected` stands for the user.
 #[track_caller]
 pub(crate) fn tells_obstacle(proxy: &Proxy, user: &str, obstacle: impl FnOnce(&str), expected: &str) {
     let directory: &dyn TestDirectory = crate::directory();
@@ -101,7 +101,7 @@ fn a_user_who_tries_a_locked_account_is_not_blamed_for_the_lockout() {
 }
 
 #[test]
-fn without_account_state_explain_reports_the_last_answer_until_the_next_login() {
+fn without_account_state_explain_reports_the_directorys_last_answer_until_the_next_login() {
     let directory: &dyn TestDirectory = crate::directory();
     let proxy = Configuration::in_front_of(&directory.endpoint()).start();
     let dn = directory.add_user("last-answer", "right");

@@ -45,7 +45,7 @@ fn after_150_guesses_the_correct_password_works_only_from_other_sources_until_a_
 }
 
 #[test]
-fn a_password_change_at_the_directory_ends_the_block() {
+fn a_password_change_at_the_directory_unblocks_the_attackers_address() {
     let (directory, reading, dn) = after_guesses("stopped-changed");
     reset(directory, dn, "new");
     sleep(SETTLED);

@@ -1,4 +1,5 @@
-//! The configuration that `init` writes handles the three situations in which the cache alone fails.
+//! The configuration that `init` writes handles the three situations in which the negative cache fails without account
+//! state tracking.
 
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -47,7 +48,7 @@ fn init_followed_by_run_protects_accounts() {
     });
 }
 
-/// The cache alone forwards the last known-good password again after 10 s.
+/// Without account state tracking, the proxy would forward the last password that worked again after 10 s.
 fn a_phone_keeps_the_old_password(directory: &dyn TestDirectory, front: &Endpoint, dn: &str) {
     assert_eq!(login(front, dn, "right"), SUCCESS);
     reset(directory, dn, "changed");

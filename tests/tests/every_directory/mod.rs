@@ -34,20 +34,20 @@ pub(crate) struct Quirks {
     pub(crate) administrator: (&'static str, &'static str),
     /// The DN of a user who does not exist.
     pub(crate) nobody: &'static str,
-    /// The answer to the right password of a locked account: its result code and a part of its text.
+    /// The directory's answer to the correct password of a locked account: its result code and a part of its text.
     pub(crate) locked: (u32, &'static str),
-    /// Whether the password before the present one counts as a failure.
+    /// Whether the directory counts a bind with the previous password as a failure.
     pub(crate) counts_former_password: bool,
     /// True if the service account can read the lockout policy, which then overrides a more lenient configured one.
     pub(crate) shows_policy: bool,
-    /// Lets an account read the state of the others.
+    /// Grants an account the right to read the lockout state of other accounts.
     pub(crate) let_read: fn(&str),
     /// The requests with which users can change their own password. The arguments are the DN, the old password, and the
     /// new one.
     pub(crate) password_changes: fn(&str, &str, &str) -> Vec<Vec<u8>>,
     /// The requests with which an administrator can set a password. The arguments are the DN and the new password.
     pub(crate) password_resets: fn(&str, &str) -> Vec<Vec<u8>>,
-    /// The connection and the credentials that an administrator adds to the unlock command.
+    /// The connection and credential options that an administrator adds to the unlock command that `explain` prints.
     pub(crate) unlock_options: fn() -> Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! A client chooses the entry that the proxy reads, and may choose one that is not an account.
+//! The bind name decides which entry the proxy reads, so a client can make it read an entry that is not an account.
 
 use bindproxy_tests::stale_device::login;
 

@@ -11,7 +11,7 @@ use crate::QUIRKS;
 pub(crate) struct State<'a> {
     pub(crate) user: &'a str,
     pub(crate) begin: (Change, &'a str, &'a [&'a [u8]]),
-    /// The answer to the right password: its result code and a part of its text.
+    /// The directory's answer to the correct password: its result code and a part of its text.
     pub(crate) answer: (u32, &'a str),
     /// Whether the directory's answer still identifies an incorrect password in this state.
     pub(crate) tells_wrong: bool,
@@ -81,7 +81,8 @@ fn the_rejection_of_an_unknown_critical_control_is_not_cached() {
     assert_eq!(directory.failures(&dn), 0);
 }
 
-/// PHP binds with version 2 unless told otherwise; its stale passwords count once as well.
+/// PHP binds with LDAPv2 unless told otherwise. A stale password must count only once in those binds, as it does with
+/// LDAPv3.
 #[test]
 fn an_ldapv2_bind_does_not_cause_the_correct_password_to_be_rejected() {
     let (directory, proxy) = setting();

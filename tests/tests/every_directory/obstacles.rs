@@ -15,11 +15,12 @@ use super::settled::{SETTLED, start};
 pub(crate) struct Obstacle<'a> {
     pub(crate) user: &'a str,
     pub(crate) put_up: &'a dyn Fn(&str),
-    /// Words expected in the first sentence and in the steps, with `directory`.
+    /// Words expected in the first sentence of `explain` and in its next steps, with account state tracking.
     pub(crate) read: [&'a str; 2],
-    /// The expected words without account state tracking, when the proxy has only the directory's answer.
+    /// The words expected from `explain` without account state tracking, when the proxy knows only the directory's
+    /// answer to the bind.
     pub(crate) answered: [&'a str; 2],
-    /// Does what the steps say, and returns the password that is right then.
+    /// Follows the steps that `explain` advises, and returns the password that is correct afterwards.
     pub(crate) remove: &'a dyn Fn(&str) -> &'static str,
 }
 
@@ -27,7 +28,7 @@ pub(crate) fn set(dn: &str, attribute: &str, value: &str) {
     crate::directory().modify(dn, &[(Change::Replace, attribute, &[value.as_bytes()])]);
 }
 
-/// Removes an obstacle that is an attribute.
+/// Deletes an attribute that keeps the user from logging in.
 pub(crate) fn clear(dn: &str, attribute: &str) -> &'static str {
     crate::directory().modify(dn, &[(Change::Replace, attribute, &[])]);
     "right"
@@ -73,7 +74,7 @@ fn assert_told(proxy: &Proxy, dn: &str, [reason, advice]: [&str; 2]) {
     assert_eq!(steps.to_lowercase().contains("unlock"), advice.to_lowercase().contains("unlock"), "{explained}");
 }
 
-/// At Active Directory, a reset alone leaves the account locked.
+/// In Active Directory, a password reset alone leaves the account locked.
 #[test]
 fn after_a_lock_by_guesses_the_advice_is_to_unlock_whether_or_not_the_password_is_reset() {
     let (directory, reading) = start(&[]);

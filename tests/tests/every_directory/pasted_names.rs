@@ -52,7 +52,7 @@ fn every_form_of_a_pasted_name_finds_the_user() {
 }
 
 #[test]
-fn a_partial_name_flushes_no_account() {
+fn a_flush_with_a_partial_name_clears_the_failures_of_no_account() {
     let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let (proxy, dn) = (&reading.proxy, directory.add_user("joannika", "right"));
     assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
@@ -88,7 +88,7 @@ fn outcome(proxy: &Proxy, arguments: &[&str]) -> (Option<i32>, String) {
     (status.code(), output)
 }
 
-/// Returns the logins in the table of people to choose from.
+/// Returns the login names from the table of matching people in a command's output.
 fn choice(output: &str) -> Vec<&str> {
     output
         .lines()
@@ -161,7 +161,7 @@ fn a_list_of_names_without_accounts_fails_and_suggests_no_user() {
 }
 
 #[test]
-fn without_a_service_account_a_list_is_matched_against_names_that_have_failed() {
+fn without_a_service_account_a_pasted_list_is_matched_against_names_with_failed_binds() {
     let (directory, proxy) = super::setting();
     for user in ["unread-one", "unread-two"] {
         assert_eq!(login(&proxy.endpoint(), &directory.add_user(user, "right"), "old"), 49);
@@ -187,7 +187,7 @@ fn a_suggested_name_cannot_inject_terminal_control_sequences() {
 }
 
 #[test]
-fn an_unknown_mail_address_or_bind_name_gets_only_a_suggestion() {
+fn an_unknown_mail_address_or_bind_name_gets_only_a_suggestion_of_a_similar_user() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("jberg", "right");
     let mail: &[u8] = b"joann@corp.example";

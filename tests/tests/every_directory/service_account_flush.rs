@@ -1,4 +1,5 @@
-//! For a while, the directory has the wrong password for the service account, while the file has the intended one.
+//! For a while, the service account has an unintended password in the directory, while the proxy's password file has
+//! the intended one.
 
 use bindproxy_tests::crowd;
 use bindproxy_tests::reading::Reading;
@@ -8,7 +9,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use super::pasted_names::run;
 
 #[test]
-fn a_flush_of_the_service_account_allows_one_more_attempt() {
+fn a_flush_of_the_service_account_lets_the_proxy_try_its_password_once_more() {
     let directory: &dyn TestDirectory = crate::directory();
     let service_account = directory.add_user("flushed-reader", "mistaken");
     let alice = directory.add_user("read-after-flush", "right");

@@ -1,4 +1,5 @@
-//! Accounts whose password is no longer fresh. They are created together, so that one wait ages them all.
+//! Test accounts whose password was set long enough ago not to count as recently changed. They are created together, so
+//! that one wait ages them all.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -18,7 +19,7 @@ pub(crate) const SERVICE_ACCOUNT_PASSWORD: &str = "reader-password";
 /// `firstTTLSeconds`, and a busy directory can outlast the default.
 pub(crate) const LONG_FIRST_TTL: (&str, &str) = ("cache", "firstTTLSeconds: 600");
 
-/// Each belongs to one test, and has the password `right` at first.
+/// Each of these accounts belongs to one test, and has the password `right` at first.
 const USERS: [&str; 17] = [
     "changed-elsewhere",
     "flushed-owner",
@@ -41,7 +42,7 @@ const USERS: [&str; 17] = [
 
 pub(crate) struct Settled {
     pub(crate) directory: &'static dyn TestDirectory,
-    /// The DN of an account that may read the others.
+    /// The DN of an account that may read other accounts.
     pub(crate) service_account: String,
     users: BTreeMap<&'static str, String>,
 }
@@ -57,7 +58,8 @@ impl Settled {
             // account for that, because an account that must change a reset password may read nothing.
             reset(directory, &directory.add_user("changed-once", "former"), "present");
             let users: BTreeMap<_, _> = USERS.map(|user| (user, directory.add_user(user, "right"))).into();
-            // OpenLDAP shows the same for a password that was never changed as for one that is kept elsewhere.
+            // In OpenLDAP, a password that was never changed looks the same as one that is stored in another system, so
+            // change this one.
             reset(directory, &users["stale-for-good"], "right-anew");
             std::thread::sleep(SETTLED);
             Self { directory, service_account, users }
@@ -70,7 +72,7 @@ pub(crate) fn account(user: &str) -> &'static str {
     &Settled::shared().users[user]
 }
 
-/// The directory, and a proxy with these further `sections` that reads its accounts.
+/// Returns the directory, and a proxy that reads its accounts and has these additional configuration `sections`.
 pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, Reading) {
     let Settled { directory, service_account, users: _ } = Settled::shared();
     let sections = [sections, &[("upstreamPolicy", PATIENT)]].concat();
@@ -79,8 +81,8 @@ pub(crate) fn start(sections: &[(&str, &str)]) -> (&'static dyn TestDirectory, R
     (*directory, reading)
 }
 
-/// Without this wait, the first `explain` would have to discover the policy of a busy directory within its own three
-/// seconds.
+/// Waits until the proxy has discovered the directory's lockout policy. Otherwise, the first `explain` would have to do
+/// that within its own limit of three seconds, even if the directory is busy.
 pub(crate) fn wait_for_survey(proxy: &Proxy) {
     wait::until_true("the survey", PATIENCE * 4, || proxy.log().contains("the state of accounts can"));
 }

@@ -24,7 +24,8 @@ fn add_branch(directory: &dyn TestDirectory, name: &str, count: usize) -> String
     base
 }
 
-/// With proxied authorization, directories reject exactly these two identities.
+/// If connections were shared through proxied authorization, directories would reject exactly two identities: the
+/// administrator and anonymous.
 #[test]
 fn the_administrator_and_anonymous_clients_get_the_same_results_as_without_the_proxy() {
     let (directory, _) = setting();
@@ -44,7 +45,7 @@ fn the_administrator_and_anonymous_clients_get_the_same_results_as_without_the_p
 }
 
 #[test]
-fn twelve_paged_searches_at_once_are_complete() {
+fn twelve_concurrent_paged_searches_each_return_all_entries() {
     let (directory, _) = setting();
     let base = add_branch(directory, "paged", 303);
     let proxy = eager_proxy(&directory.endpoint(), 2);

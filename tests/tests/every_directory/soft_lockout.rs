@@ -1,4 +1,5 @@
-//! Guessing cannot lock an account. The directory's own counter is the oracle: it locks at the third failure.
+//! Guessing cannot lock an account. The tests check the failure count of the directory, which locks at the third
+//! failure.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,7 +43,8 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
                 });
             }
         });
-        // The second attempt is reserved for the user.
+        // Only one guess reaches the directory. Soft lockout reserves the second attempt before the lockout for the
+        // user.
         directory.assert_failures(dn, 1);
         assert!(!directory.locked(dn));
         let known = if is_known { login(&front, dn, "right") } else { 0 };
@@ -55,9 +57,9 @@ fn sixty_wrong_passwords_at_once_do_not_lock_the_account() {
     assert!(reading.proxy.log().contains("throttling unknown and stale passwords"));
 }
 
-/// The proxy has never seen the right password, and guesses have used up the attempts.
+/// The proxy has never seen the correct password, and guesses have used up the attempts that soft lockout forwards.
 #[test]
-fn after_a_flush_the_next_password_is_tried() {
+fn after_a_flush_soft_lockout_forwards_the_next_password() {
     let (directory, reading) = start(&[("softLockout", "reserve: 2"), POLICY]);
     let dn = account("flushed-owner");
     let front = reading.proxy.endpoint();
@@ -104,7 +106,8 @@ mod slow {
         let (directory, reading) = start(&[("softLockout", "reserve: 1, extraGuesses: -1"), POLICY]);
         let dn = account("works");
         let (front, ends) = (reading.proxy.endpoint(), AtomicBool::new(false));
-        // Otherwise guesses may use up the attempts before the proxy knows the right password.
+        // The user logs in first. Otherwise, guesses may use up the attempts that soft lockout forwards before the
+        // proxy knows the correct password.
         assert_eq!(login(&front, dn, "right"), 0);
         let guesses = thread::scope(|scope| {
             let attacker = scope.spawn(|| {
@@ -147,7 +150,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn five_members_share_one_failure_budget() {
+    fn five_members_share_one_limit_on_the_failed_binds_forwarded_for_an_account() {
         let Settled { directory, service_account, .. } = Settled::shared();
         // The pods have network namespaces of their own, and cannot reach a directory that listens on 127.0.0.1.
         let forwarder = Forwarder::start_at(([0, 0, 0, 0], 0).into(), directory.endpoint().socket_address());
@@ -155,12 +158,13 @@ mod slow {
         let password = files.write("directory.password", SERVICE_ACCOUNT_PASSWORD);
         let service_account = format!("bindDN: '{service_account}', passwordFile: {}", password.display());
         let plan = Plan::new(5, forwarder.address()).section("directory", &service_account).section(POLICY.0, POLICY.1);
-        // For an exact count, members must wait for the coordinator. `Lease` proceeds without it after 100 ms, and on a
-        // busy machine a member that has just started is occasionally that late.
+        // For an exact failure count, members must wait for the account's coordinating member. In `Lease` mode they
+        // proceed without its answer after 100 ms, and on a busy machine a member that has just started is occasionally
+        // that late.
         let plan = plan.coordination("Strict");
         let mut lab = Lab::start(&plan.section("softLockout", "reserve: 2").section("upstreamPolicy", PATIENT));
         let counted = |dn: &str, at_most: usize, when: &str| {
-            // 389 DS counts a failure after it has answered.
+            // 389 DS counts a failure only after it has answered the bind.
             wait::until_true("a failure", PATIENCE, || directory.failures(dn) > 0);
             thread::sleep(Duration::from_millis(200));
             let (failures, locked) = (directory.failures(dn), directory.locked(dn));
@@ -179,7 +183,8 @@ mod slow {
             lab.pod(pod).reload();
         }
         lab.part(&[0, 1], &[2, 3, 4]);
-        // A member that still asks the other side gets no answer, and then makes an attempt of its own.
+        // Until a member notices the partition, it asks a member on the other side for permission, gets no answer, and
+        // then forwards a guess on its own.
         wait::until_true("the partition to be noticed", PATIENCE, || {
             lab.pods().iter().map(|pod| pod.peers("alive")).eq([1.0, 1.0, 2.0, 2.0, 2.0])
         });
@@ -208,8 +213,8 @@ mod slow {
             lab.wait_until_whole(PATIENCE);
             guess(&lab.some(&[0, 1, 2, 3, 4]), together, 4);
         }
-        // The restarted members have forgotten the attack, so the attacker gets the attempt that is reserved for the
-        // user, but no more.
+        // The restarted members have forgotten the attack, so the attacker gets the one attempt that soft lockout
+        // reserves for the user, but no more.
         counted(together, 2, "after two restarts of all members");
     }
 }

@@ -11,7 +11,7 @@ use crate::QUIRKS;
 const OLD: &str = "old-password";
 const NEW: &str = "new-password";
 
-/// Hammers with a stale password over every kind of listener of a proxy that reaches the directory at `upstream`.
+/// Sends a stale password many times over every kind of listener of a proxy that reaches the directory at `upstream`.
 pub(crate) fn counts_once(directory: &dyn TestDirectory, kind: &str, upstream: &Endpoint) {
     let proxy = Configuration::in_front_of(upstream).start();
     for (listener, front) in
@@ -31,7 +31,8 @@ fn a_stale_password_counts_once_over_every_client_and_upstream_transport() {
     }
 }
 
-/// The new password was tried too early and is cached as known-bad. The old one is the last known-good password.
+/// Sets up an account whose new password was tried before it was set, and so is cached as incorrect. The old password
+/// is the last one that the proxy saw succeed.
 pub(crate) fn too_early(directory: &dyn TestDirectory, front: &Endpoint, user: &str) -> String {
     let dn = directory.add_user(user, OLD);
     assert_eq!(login(front, &dn, OLD), 0);
@@ -66,7 +67,7 @@ fn a_password_changed_at_the_server_is_accepted_at_once() {
     is_changed(directory, &proxy.endpoint(), &dn);
 }
 
-/// The proxy is not told of the change. It infers it when the last known-good password fails.
+/// The proxy is not told of the password change. It infers the change when the password that last worked fails.
 #[test]
 fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
     let (directory, proxy) = setting();
@@ -76,7 +77,7 @@ fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
     assert_eq!(login(&proxy.endpoint(), &dn, NEW), 0);
 }
 
-/// Over TLS on both sides, without which some directories change no password.
+/// Uses TLS on both sides of the proxy, because some directories refuse to change a password without it.
 #[test]
 fn a_password_changed_through_the_proxy_is_accepted_at_once() {
     let (directory, _) = setting();

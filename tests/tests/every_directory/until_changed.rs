@@ -1,4 +1,5 @@
-//! A failure is remembered until the account changes, wherever that happens. The directory's own counter is the oracle.
+//! A failure stays cached until the account changes, even if the change bypasses the proxy. The tests check the
+//! directory's own failure count.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -30,7 +31,8 @@ fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
     directory.assert_failures(dn, usize::from(QUIRKS.counts_former_password));
 }
 
-/// The accounts are read on the connection that carries the bind. The client must never act as the service account.
+/// The proxy reads account state as the service account, on the same connection that carries the client's bind. The
+/// client must never act as the service account.
 #[test]
 fn no_client_inherits_the_login_of_the_service_account() {
     let (_, reading) = start(&[]);
@@ -56,7 +58,7 @@ fn is_somebody(client: &mut Connection, dn: &str) -> bool {
     client.call(&request::search(dn, Scope::Base, &request::present("objectClass"), &["objectClass"], 0)).len() > 1
 }
 
-/// OpenLDAP gives the right password of a locked account the answer of a wrong one.
+/// For a locked account, OpenLDAP gives the same answer to the correct password as to an incorrect one.
 #[test]
 fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
     let (directory, reading) = start(&[]);
@@ -74,7 +76,7 @@ fn a_right_password_is_accepted_after_an_administrator_unlocks_the_account() {
 }
 
 #[test]
-fn a_login_with_the_last_known_good_password_does_not_read_the_account() {
+fn a_login_with_the_password_that_last_worked_does_not_read_the_account_state() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("logs-in-often", "right");
     let front = reading.proxy.endpoint();
@@ -98,7 +100,8 @@ mod slow {
         let front = reading.proxy.endpoint();
         assert_eq!(login(&front, dn, "stale"), 49);
         assert_eq!(directory.failures(dn), 1);
-        // Without a login that shows that the account works, the password would get one retry.
+        // A successful login shows that the account works. Without one, the proxy would forward the stale password once
+        // more.
         sleep(Duration::from_millis(10));
         assert_eq!(login(&front, dn, "right-anew"), 0);
         println!("{}", reading.explain(dn));

@@ -25,8 +25,8 @@ fn late_answers_are_not_mistaken_for_the_answer_to_a_bind_with_the_same_message_
 }
 
 #[test]
-fn an_abandon_cannot_hit_a_bind_that_is_sent_on_a_fresh_connection() {
-    // Only this client causes connections to the directory.
+fn an_abandon_request_cannot_affect_a_bind_that_is_sent_on_a_fresh_connection() {
+    // Configure the proxy so that only this test's client causes connections to the directory.
     let (directory, proxy) =
         fixture_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Never"));
     directory.script(|script| {

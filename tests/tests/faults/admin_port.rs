@@ -1,5 +1,5 @@
-//! Bursts of connections to the admin port during a kubelet's probes. `make bench` sends them with the kubelet's own
-//! timeout.
+//! Bursts of connections to the admin port during a kubelet's probes. `make bench` sends the probes with the kubelet's
+//! own timeout.
 
 use bindproxy_tests::probes::{self, FAILURE_THRESHOLD};
 use bindproxy_tests::wait::PATIENCE;

@@ -1,5 +1,5 @@
-//! `strategy: Affinity` while a name's own server is full: no other server gets the bind, because it would count a failure
-//! separately.
+//! `strategy: Affinity` assigns each bind name to one server. While that server has no free connection, no other server
+//! gets the bind, because it would count a failure separately.
 
 use std::thread;
 

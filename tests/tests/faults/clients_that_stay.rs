@@ -18,15 +18,16 @@ use crate::fixture::{
     received, two,
 };
 
-/// 48 connections for clients that stay connected, and 16 for binds. Without sharing, the clients of one account can
-/// represent those of many. A client that had to wait for a connection would exceed the test's timeout.
+/// Allows 48 directory connections for clients that stay connected, and 16 for binds. Connection sharing is disabled,
+/// so the clients of one account can stand in for those of many. A client that had to wait for a connection would
+/// exceed the test's timeout.
 const SMALL: &str =
     "maxConnections: 64, connectTimeoutSeconds: 60, sharing: {mode: Off}, healthCheck: {enabled: false}";
 const HELD: usize = 48;
 const BUSY: [(&str, &str); 1] = [("state", "busy")];
 const CAUSE: &str = "a client was disconnected: clients that stay connected hold all connections to the directory";
 
-/// Clients that bind as alice and stay.
+/// Returns clients that have bound as Alice and stay connected.
 fn bound(front: &Endpoint, count: usize) -> Vec<Connection> {
     (0..count)
         .map(|client| {
@@ -63,14 +64,15 @@ fn every_login_works_while_200_bound_clients_stay_connected() {
     assert_eq!(proxy.metric("bindproxy_upstream_exhausted", &[("upstream", "directory")]), 1.0);
     assert_eq!(proxy.log().matches("every connection to directory is held by clients that stay").count(), 1);
 
-    // There is room again: a client without a connection must bind again, and can then stay.
+    // Free the directory connections. A client that has lost its directory connection must bind again, and can then
+    // keep one.
     clients.drain(..HELD);
     wait::until_true("the connections to come back", PATIENCE, || !is_exhausted(&proxy));
     assert_unanswered(&mut last, &who);
     assert_eq!(bound(&proxy.endpoint(), 1)[0].who_am_i(), format!("dn:{ALICE}"));
 }
 
-/// A client that could not keep its connection can still log in again, and is anonymous after a failed bind.
+/// A client that could not keep its directory connection can still log in again, and is anonymous after a failed bind.
 #[test]
 fn a_client_that_lost_its_upstream_connection_can_bind_again() {
     let (_directory, proxy) = fixture_with(|c| {
@@ -140,7 +142,7 @@ fn a_second_server_with_free_connections_is_used() {
     assert!(second.binds(ALICE) >= 6, "{}", second.binds(ALICE));
 }
 
-/// A bind that takes long occupies a connection; the next login goes to the server that has one.
+/// A slow bind occupies a directory connection, so the next login goes to the server that has a free one.
 #[test]
 fn a_second_server_takes_logins_while_binds_fill_the_first() {
     let (first, second, proxy) = two(&format!("{PATIENT}, maxConnections: 1"));
@@ -155,8 +157,8 @@ fn a_second_server_takes_logins_while_binds_fill_the_first() {
     assert_eq!((first.binds(BOB), second.binds(BOB)), (0, 1));
 }
 
-/// If the login waited for those binds, it would block a reserved connection, and under heavy load the logins behind it
-/// would fail.
+/// If the login waited for the unanswered binds, it would occupy one of the connections that are reserved for logins,
+/// and under heavy load the logins behind it would fail.
 #[test]
 fn a_login_keeps_its_connection_while_unanswered_binds_occupy_all_other_connections() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, maxConnections: 4")));
@@ -176,8 +178,8 @@ fn a_login_keeps_its_connection_while_unanswered_binds_occupy_all_other_connecti
 mod slow {
     use super::*;
 
-    /// Starting a login needs no account, so unfinished logins must not keep real users out. With one worker, the
-    /// oldest unfinished login is among those that are ended.
+    /// Starting a multi-step login needs no account, so unfinished logins must not keep real users out. With one worker
+    /// thread, the oldest unfinished login is among those that the proxy ends to make room.
     fn half_done_logins(proxy: &Proxy, first_step: &[u8], answer: u32, user: &str, password: &str) {
         let watch = Stopwatch::start();
         let mut silent: Vec<Connection> = (0..64).map(|_| proxy.endpoint().connect()).collect();

@@ -1,4 +1,5 @@
-//! The port closes only while no server can be reached, and other failures close only the clients that they affect.
+//! The proxy's LDAP port closes only while no directory server can be reached. Other failures disconnect only the
+//! clients that they affect.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
@@ -20,7 +21,7 @@ use crate::fixture::{
 };
 
 const CLOSED: &str = "the listener refuses connections";
-/// One failure marks the server down.
+/// One failed health check marks the server down.
 const STRICT_CHECKS: &str = "healthCheck: {intervalSeconds: 1, failureThreshold: 1}";
 
 /// Sends three waves of binds with different passwords, none of which may get an answer.
@@ -91,7 +92,7 @@ fn a_server_whose_root_dse_is_busy_does_not_close_the_port() {
     });
     let proxy = in_front_of(&directory, &format!("connectTimeoutSeconds: 60, {STRICT_CHECKS}")).start();
     send_unanswered_binds(&proxy);
-    // Long enough for several probes.
+    // Long enough for the proxy to probe the server several times.
     thread::sleep(Duration::from_secs(2));
     assert_never_closed(&proxy);
 }
@@ -118,7 +119,8 @@ fn the_port_closes_and_reopens_without_health_checks() {
 #[test]
 fn another_process_cannot_bind_the_closed_port() {
     let (directory, proxy) = fixture();
-    // Its connection shares the port, and must prevent neither the reservation nor the reopening.
+    // This idle client's connection uses the listener's port. It must not keep the proxy from reserving the closed
+    // port, or from reopening it.
     let mut idle = proxy.endpoint().connect();
     assert_eq!(idle.bind(BOB, "stale"), 49);
     fail(&directory);
@@ -140,13 +142,15 @@ fn a_lost_shared_connection_closes_only_the_clients_that_wait_on_it() {
     let (directory, proxy) =
         fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, {sharing}")).argument("--workers=1"));
     let mut clients = crowd::sharing(&proxy, ALICE, ALICE_PASSWORD, 8);
-    // The newest login is valid on only one connection, and would end when that connection is lost.
+    // The client that logged in last can use only one of the shared connections, and would be disconnected when that
+    // connection is lost.
     let _newest = clients.pop();
     let hold = directory.hold(Match::search().named(ALICE));
     directory.script(|script| {
         script.when(Match::search().named(BOB), Behaviour::Reset { evaluated: false });
     });
-    // With two requests on each connection, the last request ends one of the two connections.
+    // Each of the two shared connections ends up with two searches. The directory resets the connection that gets the
+    // fourth search.
     let mut waiting: Vec<Connection> = clients.drain(..3).collect();
     waiting.iter_mut().for_each(|client| client.send(&request::message(9, &crowd::read(ALICE, "uid"))));
     wait::until_true("the three searches", PATIENCE, || hold.requests() == 3);

@@ -97,7 +97,7 @@ fn a_draining_proxy_exits_at_its_deadline() {
     assert_closed_silently(&mut binding);
 }
 
-/// A second proxy can take the ports over at once.
+/// After the shutdown, a second proxy can listen on the same addresses at once.
 #[test]
 fn a_stopped_proxy_leaves_no_unix_socket_behind() {
     let (_directory, mut proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));

@@ -6,7 +6,7 @@ use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// A user of every scripted directory, and its password.
+/// A user that exists in every scripted directory, and that user's password.
 pub(crate) const ALICE: &str = "uid=alice,ou=people,dc=example,dc=org";
 pub(crate) const ALICE_PASSWORD: &str = "alicepw";
 /// A second user.
@@ -17,7 +17,8 @@ pub(crate) const PEOPLE: &str = "ou=people,dc=example,dc=org";
 
 /// Timeouts that are longer than a test waits, and no health check that would connect on its own.
 pub(crate) const PATIENT: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {enabled: false}";
-/// A short request timeout, for an answer that never comes. On a busy machine, any other answer can miss it too.
+/// A short request timeout, for an answer that never comes. On a busy machine, any other answer can miss this timeout
+/// too.
 pub(crate) const HASTY: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 1, healthCheck: {enabled: false}";
 
 /// A directory that behaves well until told otherwise.
@@ -32,7 +33,7 @@ pub(crate) fn endpoint(directory: &RunningDirectory) -> Endpoint {
     Endpoint::tcp(directory.addr())
 }
 
-/// A directory and a proxy with [`PATIENT`] deadlines.
+/// Starts a directory, and a proxy with the long timeouts of [`PATIENT`].
 pub(crate) fn fixture() -> (RunningDirectory, Proxy) {
     fixture_with(|configuration| configuration.section("upstreamPolicy", PATIENT))
 }
@@ -60,11 +61,11 @@ pub(crate) fn in_front_of(directory: &RunningDirectory, policy: &str) -> Configu
     Configuration::in_front_of(&endpoint(directory)).section("upstreamPolicy", policy)
 }
 
-/// Returns when every connection has carried out the announcement.
+/// Makes the directory perform the action in `announcement` on all its connections, and returns when each has done so.
 pub(crate) fn announce(directory: &RunningDirectory, announcement: Announcement) {
     directory.announce(announcement);
     wait::until_true("the announcement to be taken", PATIENCE, || directory.has_announced());
-    // The directory has one thread, so it answers only after the last connection has acted.
+    // The directory has one thread, so it answers this request only after it has acted on all other connections.
     endpoint(directory).connect().who_am_i();
 }
 
@@ -76,7 +77,7 @@ pub(crate) fn fail(directory: &RunningDirectory) {
     wait::until_true("the port to close", PATIENCE, || endpoint(directory).try_connect().is_err());
 }
 
-/// Runs one of the directory's commands to its end.
+/// Runs an async command of the scripted directory to completion.
 pub(crate) fn block_on<T>(command: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(command)

@@ -12,7 +12,7 @@ use crate::fixture::{
 const IDLE: [(&str, &str); 2] = [("upstream", "directory"), ("state", "idle")];
 const CLOSINGS: [Announcement; 2] = [Announcement::Close, Announcement::Notice(52)];
 
-/// Only clients connect to the directory, and one worker keeps all idle connections.
+/// Only clients cause connections to the directory, and a single worker thread holds all idle connections.
 fn quiet_fixture() -> (RunningDirectory, Proxy) {
     fixture_with(|c| {
         c.section("upstreamPolicy", PATIENT).section("cache", "requestPasswordPolicy: Always").argument("--workers=1")
@@ -37,9 +37,10 @@ fn a_connection_that_was_closed_while_idle_does_not_fail_a_login() {
     assert_eq!(directory.binds(ALICE), 3);
 }
 
-/// The proxy sweeps its idle connections once a second, so most of these logins find the closed one still there.
+/// The proxy checks its idle connections once a second, so most of these logins find the closed connection still in the
+/// pool.
 #[test]
-fn a_close_just_before_a_bind_is_written_does_not_fail_the_login() {
+fn a_directory_connection_closed_just_before_a_bind_is_sent_does_not_fail_the_login() {
     let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     for announcement in CLOSINGS.iter().cycle().take(10) {
@@ -53,7 +54,7 @@ fn a_close_just_before_a_bind_is_written_does_not_fail_the_login() {
 
 /// A bind that was written while the directory closed the connection gets no answer and is not repeated.
 #[test]
-fn a_close_just_after_a_bind_is_written_closes_the_client_and_causes_no_retry() {
+fn a_directory_connection_closed_just_after_a_bind_is_sent_closes_the_client_without_a_retry() {
     let (directory, proxy) = quiet_fixture();
     leave_an_idle_connection(&proxy);
     directory.script(|script| {
@@ -66,7 +67,7 @@ fn a_close_just_after_a_bind_is_written_closes_the_client_and_causes_no_retry() 
 }
 
 #[test]
-fn an_idle_bound_client_is_closed_without_a_notice() {
+fn an_idle_bound_client_is_closed_without_a_notice_of_disconnection() {
     let (directory, proxy) = fixture();
     for announcement in [Announcement::Notice(52), Announcement::Close, Announcement::Reset] {
         let mut bound = proxy.endpoint().connect();

@@ -17,7 +17,8 @@ fn served(front: &Endpoint) -> Option<Connection> {
     (answer.message_id() == 1 && answer.code() == 0).then_some(connection)
 }
 
-/// The tests set a short limit only when their clients are ready for it.
+/// Returns a configuration with these `limits`. Tests apply a short time limit only once their clients are ready for
+/// it.
 fn limited(directory: &RunningDirectory, limits: &str) -> Configuration {
     in_front_of(directory, PATIENT).section("limits", limits)
 }

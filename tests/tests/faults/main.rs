@@ -1,5 +1,5 @@
-//! What happens when the directory, the network or a client misbehaves. The directory is a scripted
-//! one, whose log of received binds is the oracle.
+//! What happens when the directory, the network or a client misbehaves. The directory is a scripted one, and the tests
+//! check its log of received binds.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

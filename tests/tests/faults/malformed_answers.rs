@@ -1,4 +1,5 @@
-//! Answers that come out of order, twice, under unused message IDs, or with another encoding of lengths than ours.
+//! Answers that come out of order, twice, under unused message IDs, or with BER lengths that are encoded differently
+//! from the proxy's.
 
 use std::time::Duration;
 
@@ -47,7 +48,7 @@ fn an_answer_under_an_unused_message_id_is_counted_and_dropped() {
     assert!(proxy.metric("bindproxy_upstream_unexpected_responses_total", &[]) >= 1.0);
 }
 
-/// The second answer to one session's request must not become the first of another's.
+/// A duplicate answer to one session's request must not be mistaken for the answer to another session's request.
 #[test]
 fn a_duplicated_bind_response_does_not_authenticate_another_client() {
     let (directory, proxy) = fixture();
@@ -126,7 +127,7 @@ fn garbage_in_answer_to_a_search_closes_only_that_client() {
     assert_eq!(other.call(&search(ALICE)).len(), 2, "the next one is served");
 }
 
-/// A search has the directory's own limits, not `requestTimeoutSeconds`.
+/// Only the directory's own time limits apply to a search. The proxy's `requestTimeoutSeconds` does not.
 #[test]
 fn a_slow_search_is_not_ended_by_the_request_timeout() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));

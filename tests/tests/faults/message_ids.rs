@@ -1,4 +1,5 @@
-//! A directory that, like OpenDJ, loses a request with the message ID of the one before it on the connection.
+//! A directory that, like OpenDJ, loses a request if it has the same message ID as the previous request on the
+//! connection.
 
 use std::cell::Cell;
 use std::io;
@@ -22,7 +23,7 @@ struct LosesRepeats {
 
 impl Script for LosesRepeats {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        // Each connection has a thread.
+        // The test directory runs one thread per connection, so this value is per connection.
         thread_local!(static LAST_ID: Cell<Option<u32>> = const { Cell::new(None) });
         if LAST_ID.replace(Some(request.message_id())) == Some(request.message_id()) {
             self.lost.fetch_add(1, Ordering::Relaxed);
@@ -51,7 +52,7 @@ fn site(request_password_policy: &str) -> Site {
     Site { proxy, script, _servers: (front, directory) }
 }
 
-/// Returns the result, and asserts that all answers have the client's ID.
+/// Sends a request and returns its result code. Asserts that all answers have the client's message ID.
 fn ask(client: &mut Connection, id: u32, operation: &[u8]) -> u32 {
     client.send(&request::message(id, operation));
     loop {
@@ -68,7 +69,7 @@ fn search(base: &str, scope: Scope) -> Vec<u8> {
 }
 
 #[test]
-fn clients_that_log_in_with_the_same_id_get_their_answers() {
+fn clients_that_log_in_with_the_same_message_id_get_their_answers() {
     for site in ["Always", "Never"].map(site) {
         for id in [1, 1, 1, 2, 2, 200, 200, 1, i32::MAX as u32, i32::MAX as u32] {
             let mut client = site.proxy.endpoint().connect();

@@ -1,4 +1,5 @@
-//! `status` shows the mode of each member, because each has its own configuration file.
+//! `status` shows the cache mode (such as shadow mode) of each cluster member, because each has its own configuration
+//! file.
 
 use std::process::Command;
 
@@ -9,7 +10,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{ports, process};
 
-/// Waits until the proxy shows these modes, and returns its warning about them.
+/// Waits until `status` shows these cache modes for this member and the other one, and returns its warning about them.
 fn warning_at(proxy: &Proxy, own: &str, other: &str) -> Option<String> {
     let status = wait::until(&format!("the modes {own} and {other}"), PATIENCE, || {
         let status = process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]));
@@ -20,7 +21,7 @@ fn warning_at(proxy: &Proxy, own: &str, other: &str) -> Option<String> {
 }
 
 #[test]
-fn status_warns_until_a_change_of_the_mode_has_reached_every_member() {
+fn status_warns_until_a_change_of_the_cache_mode_has_reached_every_member() {
     let (files, directory) = (Scratch::new("modes"), Endpoint::tcp(ports::free_address()));
     let cluster = Cluster::new(files.path(), "corp", 2);
     let member = |number, name: &str, mode: &str| {
@@ -40,7 +41,7 @@ fn status_warns_until_a_change_of_the_mode_has_reached_every_member() {
 }
 
 #[test]
-fn one_listener_in_shadow_mode_makes_the_mode_mixed() {
+fn one_listener_in_shadow_mode_makes_status_report_a_mixed_cache_mode() {
     let trial = format!("name: trial, address: '{}', cacheMode: Shadow", ports::free_address());
     let proxy = Configuration::in_front_of(&Endpoint::tcp(ports::free_address())).listener(&trial).start();
     let (_, status) = proxy.get("/api/v1/status").expect("an answer");

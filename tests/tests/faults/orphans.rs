@@ -14,7 +14,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, fixture, received};
 type Leave = fn(Connection);
 
 #[test]
-fn the_answer_is_cached_however_the_client_disconnects() {
+fn the_answer_to_a_bind_is_cached_however_the_client_disconnects() {
     let ways: [(&str, Leave); 4] = [
         ("close", drop),
         ("reset", Connection::reset),

@@ -20,7 +20,7 @@ fn refuse(directory: &RunningDirectory, name: &str, text: &str) {
     });
 }
 
-/// Returns the text of the refusal.
+/// Returns the diagnostic message with which a bind is rejected.
 fn refused(proxy: &Proxy, name: &str, password: &str) -> String {
     let answer = proxy.endpoint().connect().ask(&request::bind(name, password));
     assert_eq!(answer.code(), 49);
@@ -28,7 +28,7 @@ fn refused(proxy: &Proxy, name: &str, password: &str) -> String {
 }
 
 #[test]
-fn their_messages_for_an_incorrect_password_are_cached_and_similar_ones_are_not() {
+fn other_directories_messages_for_an_incorrect_password_are_cached_and_similar_ones_are_not() {
     let (directory, proxy) = fixture();
     for (text, attempts) in [
         (format!("{APACHE_DS}{ALICE}").as_str(), 1),
@@ -47,7 +47,7 @@ fn their_messages_for_an_incorrect_password_are_cached_and_similar_ones_are_not(
 }
 
 #[test]
-fn rejections_that_contain_the_name_are_still_cached_after_a_thousand_accounts() {
+fn rejections_that_contain_the_bind_name_are_still_cached_after_a_thousand_accounts() {
     for (text, cache) in [(APACHE_DS, "ttlSeconds: 600"), (UNKNOWN, RULE)] {
         let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).section("cache", cache));
         let mut client = proxy.endpoint().connect();

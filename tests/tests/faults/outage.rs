@@ -1,5 +1,5 @@
 //! During an outage of the directory, clients see a closed connection and never invalidCredentials (49), except that
-//! the negative cache still answers. A bind fails over only if it has not been written yet.
+//! the negative cache still answers. A bind fails over only if it has not been sent to a server yet.
 
 use bindproxy::codec::op;
 use bindproxy_directory::{Behaviour, Match, OnAccept};
@@ -51,7 +51,7 @@ fn a_refused_connection_fails_over() {
 
 /// The server with the lower priority number serves again once it is back.
 #[test]
-fn the_preferred_directory_is_used_again() {
+fn the_preferred_directory_is_used_again_after_it_recovers() {
     let (first, second, proxy) =
         two("connectTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}");
     fail(&first);
@@ -84,7 +84,7 @@ fn a_server_that_breaks_new_connections_causes_no_refusal_and_no_repeated_bind()
     }
 }
 
-/// Faults of TLS towards the directory are found before the bind is written.
+/// TLS errors on the connection to the directory are detected before the bind is sent.
 #[test]
 fn a_failed_tls_handshake_fails_over() {
     let (plain, good) = (crate::fixture::directory(), crate::fixture::directory());
@@ -119,7 +119,7 @@ fn without_any_server_the_proxy_starts_and_closes_every_port() {
 }
 
 #[test]
-fn with_when_down_answer_binds_get_unavailable_and_other_requests_close_the_connection() {
+fn with_when_down_set_to_answer_binds_get_unavailable_and_other_requests_close_the_connection() {
     let closing = Endpoint::tcp(ports::free_address());
     let listener = format!("name: closing, address: '{}'", closing.socket_address());
     let proxy = without_any_server().answering_when_down().listener(&listener).start();
@@ -150,7 +150,7 @@ fn a_bound_client_is_closed_without_an_answer_when_its_connection_is_lost() {
     assert_closed_silently(&mut bound);
 }
 
-/// An anonymous client notices nothing.
+/// An anonymous client does not notice that its upstream connection was lost.
 #[test]
 fn an_anonymous_client_continues_on_another_upstream_connection() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT));

@@ -20,7 +20,7 @@ struct Site {
     _files: Scratch,
 }
 
-/// `who_am_i` is the result with which the directory refuses that question.
+/// `who_am_i` is the result code with which the directory rejects the "Who am I?" operation.
 fn site(who_am_i: u32, fields: &str) -> Site {
     site_with(who_am_i, fields, PATIENT)
 }

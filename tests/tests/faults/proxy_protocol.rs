@@ -21,7 +21,7 @@ fn header(source: Ipv4Addr) -> Vec<u8> {
     octets
 }
 
-/// A header for a connection of the load balancer's own (a health check).
+/// Returns a PROXY header for a connection that the load balancer opens for itself, such as a health check.
 fn local_header() -> Vec<u8> {
     let mut octets = SIGNATURE.to_vec();
     octets.extend([0x20, 0x00, 0, 0]);
@@ -60,7 +60,8 @@ fn a_header_from_a_trusted_network_sets_the_client_address() {
     assert!(served(&front, &local_header()).is_some(), "the load balancer's own connection");
 }
 
-/// The specification says to ignore the family of such a header, so its addresses may be missing.
+/// The PROXY protocol specification says to ignore the address family of a LOCAL header, so its addresses may be
+/// missing.
 #[test]
 fn a_local_header_with_a_family_and_no_addresses_is_accepted() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "");
@@ -71,7 +72,7 @@ fn a_local_header_with_a_family_and_no_addresses_is_accepted() {
     }
 }
 
-/// The header in pieces, and together with the first request.
+/// The PROXY header may arrive in pieces, or together with the first request.
 #[test]
 fn a_header_may_come_in_pieces() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "");

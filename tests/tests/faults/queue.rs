@@ -35,7 +35,8 @@ fn a_queued_client_is_closed_only_after_the_deadline() {
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
     proxy.reconfigure(&in_front_of(&directory, &ONE_CONNECTION.replace("60", "1")));
     let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
-    // Otherwise the minimum age of a connection would explain the wait.
+    // Let the directory connection age first. Otherwise, the wait below could be caused by the minimum age of a
+    // connection rather than by the queue's deadline.
     thread::sleep(Duration::from_secs(1));
     let operations = [request::bind(BOB, BOB_PASSWORD), request::compare(BOB, "uid", "bob")];
     for (client, operation) in clients.iter_mut().zip(&operations) {
@@ -51,7 +52,7 @@ fn a_queued_client_is_closed_only_after_the_deadline() {
 }
 
 #[test]
-fn with_when_down_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
+fn with_when_down_set_to_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION).answering_when_down());
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);
@@ -63,7 +64,7 @@ fn with_when_down_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
     assert_eq!(second.bind(BOB, BOB_PASSWORD), 0);
 }
 
-/// A cached failure needs no connection.
+/// A bind that is rejected from the cache needs no directory connection.
 #[test]
 fn cached_failures_are_answered_without_queuing() {
     let (_directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));

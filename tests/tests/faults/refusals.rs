@@ -16,7 +16,7 @@ use crate::fixture::{ALICE, ALICE_PASSWORD, fixture, fixture_with};
 
 const HEADER: &[u8] = b"PROXY TCP4 192.0.2.1 127.0.0.1 40000 389\r\n";
 
-/// Waits for the only line that has `words`.
+/// Waits for the only log line that contains `words`.
 #[track_caller]
 fn line(proxy: &Proxy, words: &str) -> String {
     wait::until_true(words, PATIENCE, || proxy.log().contains(words));
@@ -37,7 +37,7 @@ fn shell(script: &str, folder: &Scratch) {
 }
 
 #[test]
-fn each_cause_is_logged_once_with_the_address_and_the_fix() {
+fn each_cause_for_refusing_a_client_is_logged_once_with_the_address_and_the_fix() {
     let [second, untrusted, strict] = [(); 3].map(|()| ports::free_address());
     let (_directory, proxy) = fixture_with(|c| {
         let balanced = |name, address, cidr| {
@@ -73,7 +73,7 @@ fn each_cause_is_logged_once_with_the_address_and_the_fix() {
 }
 
 #[test]
-fn the_status_page_and_the_api_log_their_refusals_too() {
+fn the_status_page_and_the_api_log_the_requests_that_they_refuse() {
     let page = ports::free_address();
     let (_directory, proxy) = fixture_with(|c| c.section("statusPage", &format!("address: '{page}'")));
     for (url, words) in [
@@ -119,7 +119,7 @@ fn a_client_with_old_tls_is_logged() {
 }
 
 #[test]
-fn a_version_1_certificate_is_reported_as_such_in_each_role() {
+fn an_x509_version_1_certificate_is_reported_as_such_wherever_it_is_used() {
     let files = Scratch::new("version-1");
     shell(
         &format!(
@@ -174,7 +174,7 @@ fn an_unrecognized_rejection_is_logged_with_a_suggested_rule_that_caches_it() {
     }
 }
 
-/// These need Python.
+/// The tests in this module need Python.
 mod slow {
     use super::*;
 

@@ -16,7 +16,7 @@ use bindproxy_tests::stale_device::login;
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, PATIENT, PEOPLE, directory, endpoint};
 
-/// Longer than a connection may be idle without a probe.
+/// Longer than a directory connection may be idle before the proxy probes it.
 const REST: Duration = Duration::from_millis(2_200);
 const CHECKED: &str = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60";
 
@@ -26,7 +26,7 @@ struct RefusesAnonymous {
 
 impl Script for RefusesAnonymous {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
-        // Each connection has a thread.
+        // The test directory runs one thread per connection, so this value is per connection.
         thread_local!(static HAS_REFUSED: Cell<bool> = const { Cell::new(false) });
         if self.closes && HAS_REFUSED.get() {
             return Err(io::Error::other("the close crosses the next request"));

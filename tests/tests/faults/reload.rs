@@ -80,7 +80,7 @@ fn status(proxy: &Proxy) -> String {
 }
 
 #[test]
-fn status_reports_a_refused_file_until_it_is_fixed() {
+fn status_reports_a_rejected_configuration_file_until_it_is_fixed() {
     let directory = directory();
     let proxy = Configuration::in_front_of(&endpoint(&directory)).section("upstreamPolicy", PATIENT).start();
     assert!(!status(&proxy).contains("refused  "), "{}", status(&proxy));
@@ -118,7 +118,7 @@ fn after_a_reload_only_new_clients_get_the_new_certificate() {
 }
 
 #[test]
-fn a_certificate_is_renewed_while_a_configuration_is_refused() {
+fn a_renewed_certificate_is_loaded_even_while_the_configuration_file_is_rejected() {
     let directory = directory();
     let keys = tempfile::tempdir().expect("a directory for the key");
     let key = keys.path().join("key");
@@ -131,7 +131,7 @@ fn a_certificate_is_renewed_while_a_configuration_is_refused() {
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let files = proxy.file().parent().expect("the proxy's directory").to_owned();
 
-    // This text names no file, and no signal announces the certificate.
+    // This invalid configuration names no certificate file, and the test sends no signal when the certificate changes.
     proxy.write_text("listeners: [");
     proxy.reload();
     proxy.wait_for_metric("bindproxy_config_reloads_total", &REFUSED, 1.0);
@@ -156,7 +156,7 @@ fn a_certificate_is_renewed_while_a_configuration_is_refused() {
 /// cached under it are still answered. Afterwards, such a password reaches the directory once more, unless it was
 /// repeated in the meantime.
 #[test]
-fn failures_last_as_long_as_their_hashing_key_is_configured() {
+fn cached_failures_last_as_long_as_their_hashing_key_is_configured() {
     let keys = tempfile::tempdir().expect("a directory for the keys");
     let key = |name: &str| keys.path().join(name).display().to_string();
     std::fs::write(key("old"), b"0123456789abcdefghijklmnopqrstuv").expect("write a key");

@@ -1,4 +1,5 @@
-//! A client that loses its proxy resumes its TLS session at another proxy, if that proxy would have accepted it too.
+//! A client that loses its proxy resumes its TLS session at another proxy, if that proxy would have accepted the client
+//! in a full handshake.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -32,7 +33,7 @@ impl Site {
         Self { directory: directory(), server: authority.server("server", &[]), authority, scratch }
     }
 
-    /// `keys` are the hashing key and the previous one, each as one letter.
+    /// `keys` has the current hashing key and the previous one, each represented by one letter.
     fn proxy(&self, keys: &str) -> Configuration {
         let field = |(field, letter): (&str, char)| {
             let file = self.scratch.write(&format!("{letter}.key"), format!("{letter:.>32}"));
@@ -64,7 +65,7 @@ impl Site {
     }
 }
 
-/// Keeps its tickets between connections.
+/// A TLS client that keeps its session tickets between connections.
 struct Client(Arc<ClientConfig>);
 
 impl Client {
@@ -109,7 +110,7 @@ fn without_a_hashing_key_and_with_tls_1_2_a_session_resumes_only_in_the_same_pro
 }
 
 #[test]
-fn a_ticket_does_not_get_around_the_rules_for_client_certificates() {
+fn a_tls_session_ticket_does_not_bypass_the_rules_for_client_certificates() {
     let site = Site::new();
     let [first, second, optional] = ["Required", "Required", "Optional"].map(|rule| site.asking(rule, &site.authority));
     let elsewhere = site.asking("Required", &Authority::new(&site.scratch.join("elsewhere")));
@@ -126,7 +127,7 @@ fn a_ticket_does_not_get_around_the_rules_for_client_certificates() {
 }
 
 #[test]
-fn repeated_resumption_ends_when_the_client_certificate_expires() {
+fn repeated_tls_resumption_ends_when_the_client_certificate_expires() {
     let site = Site::new();
     let proxy = site.asking("Required", &site.authority);
     let lasting = site.authority.client("lasting", "somebody");

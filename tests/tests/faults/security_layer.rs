@@ -13,10 +13,10 @@ use bindproxy_tests::wait::PATIENCE;
 
 use crate::fixture::{ALICE, fixture, fixture_with};
 
-/// A four-octet length, followed by that many octets.
+/// A SASL-wrapped message: a four-octet length, followed by that many octets.
 const WRAPPED: &[u8] = b"\0\0\0\x05hello";
 
-/// A client whose octets are wrapped; the directory echoes them.
+/// Returns a client whose traffic is wrapped in a SASL security layer. The directory echoes that traffic.
 fn sealed(proxy: &Proxy) -> TcpStream {
     let mut client = TcpStream::connect(proxy.endpoint().socket_address()).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -29,13 +29,13 @@ fn sealed(proxy: &Proxy) -> TcpStream {
 }
 
 #[test]
-fn wrapped_bytes_are_relayed_until_the_session_is_idle_for_too_long() {
+fn sasl_wrapped_bytes_are_relayed_until_the_session_is_idle_for_too_long() {
     let (_directory, proxy) = fixture_with(|c| c.section("limits", "idleTimeoutSeconds: 2"));
     idle::assert_closed_only_when_idle(|| sealed(&proxy), WRAPPED, Duration::from_secs(2));
 }
 
 #[test]
-fn a_wrapped_session_does_not_hold_up_a_shutdown() {
+fn a_session_with_a_sasl_security_layer_does_not_delay_a_shutdown() {
     let (_directory, mut proxy) = fixture_with(|c| c.section("drain", "timeoutSeconds: 60"));
     let mut client = sealed(&proxy);
     proxy.terminate();
@@ -43,7 +43,7 @@ fn a_wrapped_session_does_not_hold_up_a_shutdown() {
     assert_eq!(socket::read(&mut client, &mut [0]).unwrap(), 0);
 }
 
-/// `X-TWO-STEP` could have a security layer, but negotiates none.
+/// The test's SASL mechanism `X-TWO-STEP` could have a security layer, but negotiates none.
 #[test]
 fn a_sasl_session_without_a_security_layer_is_protected_like_any_other() {
     let (directory, proxy) = fixture();

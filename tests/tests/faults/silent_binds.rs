@@ -5,7 +5,7 @@ use bindproxy_tests::stale_device::login;
 
 use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, directory, in_front_of, login_at_open_port, two};
 
-/// Several checks are answered during each bind.
+/// With these timeouts, the server answers several health checks while each bind waits.
 const POLICY: &str =
     "connectTimeoutSeconds: 60, requestTimeoutSeconds: 2, healthCheck: {intervalSeconds: 1, failureThreshold: 2}";
 

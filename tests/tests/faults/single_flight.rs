@@ -17,8 +17,8 @@ use crate::fixture::{
 const CLIENTS: usize = 16;
 const LOOKUPS: &str = "bindproxy_cache_lookups_total";
 
-/// The answers to [`CLIENTS`] binds as alice. A client that is closed without a message adds none. The directory stands
-/// still until the proxy has looked at all binds.
+/// Sends [`CLIENTS`] concurrent binds as Alice, and returns their result codes. A client that is closed without a
+/// message adds no code. The directory is paused until the proxy has seen all binds.
 fn together(directory: &RunningDirectory, proxy: &Proxy, password: &str) -> Vec<u32> {
     let before = proxy.metric(LOOKUPS, &[]);
     let standstill = directory.directory();
@@ -49,9 +49,10 @@ fn parallel_binds_with_the_right_password_all_reach_the_directory() {
     assert_eq!(directory.binds(ALICE), CLIENTS as u64);
 }
 
-/// The forwarded bind is lost. The waiters are released one at a time, and the first answer serves the rest.
+/// The forwarded bind is lost. The identical binds that wait for it are then forwarded one at a time, and the first
+/// answer serves the rest.
 #[test]
-fn a_fault_of_the_first_bind_does_not_release_all_waiters() {
+fn a_lost_first_bind_does_not_forward_all_identical_waiting_binds_at_once() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Reset { evaluated: false });
@@ -62,7 +63,7 @@ fn a_fault_of_the_first_bind_does_not_release_all_waiters() {
 }
 
 #[test]
-fn a_timeout_of_the_first_bind_does_not_release_all_waiters() {
+fn a_timeout_of_the_first_bind_does_not_forward_all_identical_waiting_binds_at_once() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
     directory.script(|script| {
         script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
@@ -80,7 +81,7 @@ fn a_timeout_of_the_first_bind_does_not_release_all_waiters() {
 
 /// "Busy" says nothing about the next attempt, so each waiting client gets its own answer.
 #[test]
-fn an_answer_that_is_not_about_the_password_is_not_shared_with_waiters() {
+fn an_answer_that_is_not_about_the_password_is_not_shared_with_identical_waiting_binds() {
     let (directory, proxy) = fixture();
     directory.script(|script| {
         let busy = ScriptedResult::code(51);
@@ -92,7 +93,7 @@ fn an_answer_that_is_not_about_the_password_is_not_shared_with_waiters() {
 
 /// A locked account gives the same answer to every bind with the same password, so the directory is asked only once.
 #[test]
-fn the_refusal_of_a_locked_account_is_shared_with_all_waiters() {
+fn the_rejection_of_a_locked_account_is_shared_with_all_identical_waiting_binds() {
     let locked = [ScriptedResult::code(19), ScriptedResult::code(49).with_diagnostic("data 775, v1db1")];
     for locked in locked {
         let (directory, proxy) = fixture();
@@ -104,9 +105,8 @@ fn the_refusal_of_a_locked_account_is_shared_with_all_waiters() {
     }
 }
 
-/// Different passwords do not wait for each other.
 #[test]
-fn different_passwords_do_not_wait_for_each_other() {
+fn binds_with_different_passwords_do_not_wait_for_each_other() {
     let (directory, proxy) = fixture();
     let hold = directory.hold(Match::bind().with_password("slow"));
     thread::scope(|scope| {
@@ -121,7 +121,8 @@ fn different_passwords_do_not_wait_for_each_other() {
     });
 }
 
-/// Two clients of Alice, of which the second has left a control on its connection.
+/// Returns two clients that are logged in as Alice. The second has sent a search with a control, which may leave state
+/// on its directory connection.
 fn two_logged_in(proxy: &Proxy) -> [Connection; 2] {
     let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
     clients.iter_mut().for_each(|client| assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0));
@@ -130,7 +131,7 @@ fn two_logged_in(proxy: &Proxy) -> [Connection; 2] {
     clients
 }
 
-/// Both bind as Bob, and the second waits for the first.
+/// Both clients bind as Bob, and the second bind waits for the answer to the first.
 fn bind_again(directory: &RunningDirectory, proxy: &Proxy, clients: &mut [Connection; 2]) -> [u32; 2] {
     let standstill = directory.directory();
     for client in clients.iter_mut() {
@@ -144,7 +145,7 @@ fn bind_again(directory: &RunningDirectory, proxy: &Proxy, clients: &mut [Connec
 
 /// The client may be in the middle of a paged search or a virtual list view.
 #[test]
-fn a_logged_in_client_keeps_its_connection_while_its_bind_waits() {
+fn a_logged_in_client_keeps_its_directory_connection_while_its_bind_waits_for_an_identical_one() {
     let (directory, proxy) = fixture();
     let mut clients = two_logged_in(&proxy);
     let before = directory.connections();

@@ -40,9 +40,10 @@ fn only_the_first_login_waits_for_the_state_of_its_account() {
     assert!(proxy.metric("bindproxy_account_reads_total", &[("result", "failed")]) >= 1.0);
 }
 
-/// Otherwise whoever keeps the directory busy could lock accounts.
+/// If unknown passwords were forwarded without the account's state, an attacker who keeps the directory busy could lock
+/// accounts.
 #[test]
-fn with_soft_lockout_no_unknown_password_is_tried_without_the_state() {
+fn with_soft_lockout_no_unknown_password_is_forwarded_while_the_account_state_cannot_be_read() {
     let policy = "maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0";
     let directory = silent_directory();
     let configuration = in_front_of(&directory, HASTY).section("directory", "");

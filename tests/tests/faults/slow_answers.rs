@@ -27,7 +27,7 @@ fn to_the_end(client: &mut Connection) -> Frame {
 }
 
 #[test]
-fn a_client_waiting_for_the_connection_does_not_cut_off_a_slow_answer() {
+fn a_client_waiting_for_a_directory_connection_does_not_cut_off_another_clients_slow_answer() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION));
     directory.script(|script| {
         script.times(1, Match::search().named(ALICE), Behaviour::Trickle(Duration::from_millis(5)));

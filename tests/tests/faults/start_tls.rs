@@ -34,8 +34,8 @@ fn start_tls_is_refused_while_a_request_is_outstanding() {
     assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0, "the connection goes on in clear text");
 }
 
-/// Octets that follow the request would be mistaken for data from the TLS peer, although a man in the middle could have
-/// injected them.
+/// Octets that follow the StartTLS request would be mistaken for data from the TLS peer, although a man in the middle
+/// could have injected them.
 #[test]
 fn a_bind_injected_behind_start_tls_never_reaches_the_directory() {
     let (directory, proxy) = fixture();
@@ -53,8 +53,8 @@ fn a_bind_injected_behind_start_tls_never_reaches_the_directory() {
     }
 }
 
-/// A bind in clear text does not survive into the TLS session (RFC 4513 section 3.1.5 allows it;
-/// what must not happen is that another identity appears).
+/// RFC 4513 section 3.1.5 allows a cleartext bind not to survive into the TLS session. What must not happen is that the
+/// session gets another identity.
 #[test]
 fn start_tls_is_accepted_after_a_bind() {
     let (_directory, proxy) = fixture();

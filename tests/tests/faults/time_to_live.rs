@@ -18,7 +18,8 @@ fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
     let attempt = || {
         let (before, sent) = (directory.binds(ALICE), Stopwatch::start());
         assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
-        // A locked account would give the same answer, but its user could not log in.
+        // Unlock the account, because a locked account is rejected with the same answer as a cached failure, but its
+        // user could not log in.
         directory.unlock(ALICE);
         (directory.binds(ALICE) > before).then(|| (sent, Stopwatch::start()))
     };
@@ -35,7 +36,7 @@ fn assert_remembered_for(cache: &str, periods: [u64; 3]) {
     }
 }
 
-/// Steady repetition costs a logarithmic number of attempts: the TTL doubles each time.
+/// The TTL doubles each time, so the failures that a retrying device causes in the directory grow only logarithmically.
 #[test]
 fn the_ttl_grows_while_the_device_keeps_trying() {
     assert_remembered_for("ttlSeconds: 1, firstTTLSeconds: 1, maxTTLSeconds: 60", [1, 2, 4]);
@@ -48,12 +49,12 @@ fn the_ttl_stops_growing_at_its_maximum() {
 }
 
 #[test]
-fn a_refusal_can_be_delayed() {
+fn a_rejection_from_the_cache_can_be_delayed() {
     let (_directory, proxy) = fixture_with(|c| c.section("cache", "answerDelayMilliseconds: 400"));
     assert_eq!(login(&proxy.endpoint(), ALICE, "stale"), 49);
     let watch = Stopwatch::start();
     hammer_expecting(49, &proxy.endpoint(), ALICE, "stale");
-    // Twenty attempts over eight connections are three in a row, each delayed by 300 to 500 ms.
+    // With twenty attempts over eight connections, some connection makes three in a row, each delayed by 300 to 500 ms.
     assert!(watch.elapsed() >= Duration::from_millis(900), "{:?}", watch.elapsed());
 }
 

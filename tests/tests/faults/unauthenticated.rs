@@ -1,4 +1,4 @@
-//! Clients that never bound: what they can hold, and for how long.
+//! Clients that never bound: which resources of the proxy they can hold, and for how long.
 
 use std::time::Duration;
 
@@ -75,7 +75,7 @@ fn unfinished_large_requests_do_not_block_those_of_other_clients() {
 #[test]
 fn unauthenticated_clients_do_not_time_out_because_of_a_slow_directory() {
     let (directory, proxy) = fixture_with(|c| {
-        // Only this client causes connections to the directory.
+        // Configure the proxy so that only this test's client causes connections to the directory.
         c.section("limits", "messageTimeoutSeconds: 1, maxPipelinedRequests: 1")
             .section("upstreamPolicy", PATIENT)
             .section("cache", "requestPasswordPolicy: Never")
@@ -98,7 +98,7 @@ fn unauthenticated_clients_do_not_time_out_because_of_a_slow_directory() {
 mod slow {
     use super::*;
 
-    /// A request of `octets` octets without its last one.
+    /// Returns a request of `octets` octets whose last octet is missing.
     fn unfinished(octets: usize) -> Vec<u8> {
         let mut message =
             request::message(1, &request::search("", Scope::Base, &request::present(&"x".repeat(octets - 40)), &[], 0));
@@ -126,14 +126,15 @@ mod slow {
             let (_directory, proxy) = fixture();
             let message = unfinished(octets);
             let each = growth(&proxy, |client| {
-                // The proxy may have closed already.
+                // The proxy may have closed the connection already.
                 let _ = client.try_send(&message);
             });
             println!("a request of {octets} octets that does not end: {each} KiB");
             assert!(each < MAX_KIB, "{each} KiB for each client");
         }
         unread_answers("mode: Off", MAX_KIB);
-        // A client that is cut off keeps up to 32 KiB. For all together, a thread has twice the limit and 8 MiB.
+        // A client that is disconnected for not reading holds up to 32 KiB. In addition, each worker thread may buffer
+        // twice `maxBacklogBytes` plus 8 MiB for all its clients together.
         unread_answers("mode: Anonymous, maxBacklogBytes: 262144", MAX_KIB + 32 + (512 + 8 * 1024) / CROWD);
     }
 

@@ -66,7 +66,7 @@ fn a_slapd_that_refuses_clear_text_is_reported_until_the_upstream_has_tls() {
 }
 
 #[test]
-fn a_demand_for_encryption_is_reported_until_a_login_works() {
+fn a_directorys_demand_for_encryption_is_reported_until_a_login_works() {
     for (code, text) in [(8, "BindSimple: Transport encryption required."), (53, "Minimum SSF not met.")] {
         let (directory, proxy) = fixture();
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
@@ -84,7 +84,7 @@ fn a_demand_for_encryption_is_reported_until_a_login_works() {
 }
 
 #[test]
-fn an_unknown_rejection_is_reported_until_a_rule_matches_it() {
+fn an_unrecognized_rejection_is_reported_until_a_configured_rule_matches_it() {
     let (directory, proxy) = fixture();
     let rule = "{code: 49, diagnosticContains: 'No login for', action: Cache}";
     let result = ScriptedResult::code(49).with_diagnostic(&format!("No login for {ALICE}"));
@@ -106,7 +106,7 @@ fn an_unknown_rejection_is_reported_until_a_rule_matches_it() {
 }
 
 #[test]
-fn no_rule_is_suggested_when_a_read_only_controller_cannot_reach_its_hub() {
+fn no_caching_rule_is_suggested_when_a_read_only_domain_controller_cannot_reach_its_hub() {
     let (directory, proxy) = fixture();
     for data in ["51f", "54f"] {
         let text =
@@ -134,14 +134,14 @@ fn an_unreadable_password_policy_control_is_reported_until_it_is_no_longer_reque
         proxy.reconfigure(&with("Never"));
         assert_eq!(warnings(&proxy), "");
 
-        // This server sends the control without being asked.
+        // This server sends the password policy control without being asked.
         assert_eq!(login(&proxy.endpoint(), ALICE, "any"), code);
         assert!(warnings(&proxy).contains("cache.verdicts.rules"), "{}", warnings(&proxy));
     }
 }
 
 #[test]
-fn check_sends_a_healthy_server_one_bind_however_it_answers_an_unknown_name() {
+fn the_check_command_sends_a_healthy_server_one_bind_however_it_answers_an_unknown_name() {
     let (directory, proxy) = fixture();
     for _ in 0..3 {
         assert_eq!(proxy.get("/api/v1/check").unwrap().0, 200);

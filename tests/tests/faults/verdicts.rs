@@ -35,7 +35,7 @@ fn asked(directory: &RunningDirectory, proxy: &Proxy, password: &str, result: &S
 }
 
 #[test]
-fn every_code_except_49_is_forwarded_and_not_cached() {
+fn every_result_code_except_49_is_forwarded_and_not_cached() {
     let (directory, proxy) = fixture();
     for code in [1, 2, 3, 7, 8, 10, 11, 12, 13, 16, 19, 21, 32, 34, 36, 48, 50, 51, 52, 53, 54, 64, 80, 118, 4096] {
         let result = ScriptedResult::code(code).with_diagnostic("the directory's own words");
@@ -49,7 +49,7 @@ fn every_code_except_49_is_forwarded_and_not_cached() {
 }
 
 #[test]
-fn only_the_sub_codes_for_a_wrong_password_or_name_are_cached() {
+fn only_the_active_directory_sub_codes_for_a_wrong_password_or_name_are_cached() {
     let (directory, proxy) = fixture();
     for (sub_code, remembered) in [
         ("52e", true),
@@ -72,7 +72,7 @@ fn only_the_sub_codes_for_a_wrong_password_or_name_are_cached() {
     }
 }
 
-/// The user may have been created a moment ago, so "no such user" lives for `firstTTLSeconds` only.
+/// The user may have been created a moment ago, so "no such user" is cached for `firstTTLSeconds` only.
 #[test]
 fn an_unknown_user_is_cached_for_a_short_time() {
     let (directory, proxy) = fixture_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));

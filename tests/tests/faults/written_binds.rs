@@ -31,7 +31,7 @@ fn policy_for(behaviour: &Behaviour) -> &'static str {
 }
 
 #[test]
-fn a_written_bind_is_not_repeated_at_another_directory() {
+fn a_bind_that_was_sent_to_one_directory_server_is_not_repeated_at_another() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
         let (first, second, proxy) = two(policy_for(&behaviour));
         first.script(|script| {
@@ -47,7 +47,8 @@ fn a_written_bind_is_not_repeated_at_another_directory() {
     }
 }
 
-/// The bind revealed nothing, so nothing is cached, and the next attempt reaches the directory again.
+/// An unanswered bind says nothing about the password, so nothing is cached, and the next attempt reaches the directory
+/// again.
 #[test]
 fn an_unanswered_bind_is_not_cached() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
@@ -66,9 +67,9 @@ fn an_unanswered_bind_is_not_cached() {
     }
 }
 
-/// The client's connection survives the fault and becomes anonymous. The bind's late answer never reaches the client.
+/// The client's connection survives the timeout and becomes anonymous. The bind's late answer never reaches the client.
 #[test]
-fn with_when_down_answer_a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
+fn with_when_down_set_to_answer_a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).answering_when_down());
     for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
         assert!(matches!(front.security, Security::Clear | Security::Ldaps));

@@ -1,5 +1,5 @@
-//! The pods read account state with a service account from a Secret. Guesses lock no account, and the conditions say
-//! what the pods may read.
+//! The pods read account state with a service account from a Secret. Guesses lock no account, and the BindProxy's
+//! status conditions say what the pods may read.
 
 use std::thread;
 
@@ -11,7 +11,7 @@ use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::Stopwatch;
 
 const SERVICE_ACCOUNT_PASSWORD: &str = "reads accounts";
-/// slapd locks an account at the third failure.
+/// Few enough pods that one failure from each does not lock an account, which slapd does at the third failure.
 const PODS: usize = 2;
 const ATTACKERS: usize = 6;
 const GUESSES: usize = 30;
@@ -19,7 +19,7 @@ const GUESSES: usize = 30;
 /// address.
 const EXTRA_GUESSES: usize = 100;
 
-/// Runs the commands that `init --kubernetes` prints, and sends an old password to the result.
+/// Runs the commands that `init --kubernetes` prints, and sends an old password to the resulting proxies.
 fn protect_with_init(namespace: &Namespace, directory: &Upstream, service_account: &str) {
     let init = Init::default();
     let server = [
@@ -53,7 +53,7 @@ fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
         let slapd = &directory.slapd;
         let (service_account, alice) =
             (slapd.add_user("reader", SERVICE_ACCOUNT_PASSWORD), slapd.add_user("alice", "first"));
-        // slapd shows the time of a password only after a change.
+        // slapd shows when a password was set only after it has been changed.
         slapd.modify(&alice, &[(Change::Replace, "userPassword", &[b"right"])]);
         let credentials =
             |password: &str| namespace.secret("reader", &[("username", &service_account), ("password", password)]);
@@ -99,7 +99,8 @@ fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
         let told = proxies.reason("AccountStateReadable", "False", "CredentialsRefused");
         figures::record_seconds("a wrong Secret: until AccountStateReadable is False", watch.elapsed());
         assert!(told.message.contains("the username in Secret reader with result 49"), "{}", told.message);
-        // A pod that gets the new Secret later still logs in successfully, which clears the failure count.
+        // Count rejected binds instead of reading slapd's failure count. A pod that gets the new Secret later still
+        // logs in successfully, which clears that count.
         let refused = slapd.refused_binds(&service_account);
         assert!(
             (1..=PODS).contains(&refused) && !slapd.locked(&service_account),

@@ -35,7 +35,8 @@ fn cached_rejections_continue_and_pods_stay_ready_during_an_outage() {
         let before = uids();
         let targets = proxies.addresses();
         assert_eq!(login(proxies.service(389), &person, "right"), Outcome::Code(0));
-        // This test is about the outage. The first seconds of new pods are covered by `storm`.
+        // Cache the failure in all pods first, because this test is about the outage. The `storm` tests cover the first
+        // seconds of new pods.
         proxies.teach(&phone, "stale");
         let storm = Clients::at(targets.clone(), &phone, "stale").count(10).start();
         storm.until(50);

@@ -21,7 +21,8 @@ fn set_upstream(proxies: &Proxies<'_>, upstream: &str) {
     proxies.patch(&format!("spec: {{upstreams: [{upstream}]}}"));
 }
 
-/// Waits until a condition has `told` and each ready pod has seen the mistake, and then logs in 60 times.
+/// Waits until a status condition's message contains `told` and each ready pod has seen the mistake, and then logs in
+/// 60 times.
 fn expect_survived(proxies: &Proxies<'_>, user: &str, mistake: &str, told: &str) {
     let watch = Stopwatch::start();
     let condition = proxies.until(mistake, NAMED_WITHIN, || {
@@ -81,7 +82,7 @@ fn logins_keep_working_during_each_upstream_misconfiguration_and_its_fix_is_appl
 }
 
 #[test]
-fn without_require_directory_the_pods_accept_a_server_that_does_not_answer() {
+fn with_require_directory_disabled_the_pods_accept_a_change_to_a_server_that_does_not_answer() {
     with_namespace("insist", |namespace| {
         let upstream = Upstream::shared().clear("dc1");
         let spec = format!("replicas: 1\nrollout: {{requireDirectory: false}}\nupstreams: [{upstream}]");
@@ -93,7 +94,7 @@ fn without_require_directory_the_pods_accept_a_server_that_does_not_answer() {
 }
 
 #[test]
-fn an_expired_listener_certificate_causes_a_warning_everywhere() {
+fn an_expired_listener_certificate_is_reported_in_the_status_the_events_and_the_commands() {
     with_namespace("expired", |namespace| {
         let folder = Scratch::new("authority");
         namespace.tls_secret("corp-tls", &Authority::new(folder.path()).expired_server("server"));

@@ -130,7 +130,7 @@ fn a_missing_secret_stops_one_pod_and_is_reported() {
         let scratch = Scratch::new("no-secret");
         let authority = Authority::new(scratch.path());
         namespace.tls_secret("corp-tls", &authority.server("server", &[]));
-        // A kubelet tries a volume again after two minutes at most.
+        // A kubelet retries a failed volume mount after two minutes at most.
         proxies.condition_within("ConfigApplied", "True", None, Duration::from_secs(240));
         proxies.ready();
         for pod in proxies.pods() {
@@ -145,7 +145,7 @@ fn a_missing_secret_stops_one_pod_and_is_reported() {
 
 /// The operator can check that a ConfigMap exists before it changes anything.
 #[test]
-fn a_missing_config_map_is_refused_before_anything_changes() {
+fn a_spec_with_a_missing_config_map_is_refused_before_anything_changes() {
     with_namespace("no-config-map", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("no-config-map", "right");

@@ -56,7 +56,7 @@ fn broken(proxies: &Proxies<'_>, load: &Running, change: &str, words: &[&str]) {
     });
     let progressing = proxies.condition("Progressing", "True");
     assert_eq!(progressing.reason, "RollingUpdate");
-    // A roll that did not stop would have taken the next pod after `minReadySeconds`.
+    // A rollout that did not stop would have replaced the next pod after `minReadySeconds`.
     let made = load.log().len();
     load.until(made + 250);
     let after = proxies.pods();

@@ -63,7 +63,7 @@ fn a_rollout_with_a_wrong_ca_stays_at_the_first_pod_despite_an_outage_eviction_a
 
         directory.slapd.stop();
         wait_for_healthy_pods(&proxies, 0);
-        // The pod checks every second, and the kubelet probes it every two.
+        // The pod checks the directory every second, and the kubelet probes the pod every two seconds.
         std::thread::sleep(std::time::Duration::from_secs(5));
         assert_eq!(proxies.pods().iter().map(Pod::ready).collect::<Vec<_>>(), [true, true, false]);
         directory.slapd.start_again();

@@ -5,7 +5,7 @@ use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};
 
 const WARNING: &str = "spec.listeners[0]: it accepts cleartext passwords";
 
-/// Returns a line for each event about the warnings of a spec.
+/// Returns one line for each Kubernetes event that reports warnings about a spec.
 fn warnings(namespace: &Namespace) -> Vec<String> {
     let columns = "jsonpath={range .items[*]}{.type} {.message}{\"\\n\"}{end}";
     let lines = namespace.must(&["get", "events", "--field-selector", "reason=SpecWarning", "-o", columns]);
@@ -13,7 +13,7 @@ fn warnings(namespace: &Namespace) -> Vec<String> {
 }
 
 #[test]
-fn a_listener_in_clear_text_is_ready_with_one_warning_for_each_generation() {
+fn a_bind_proxy_with_a_cleartext_listener_is_ready_and_gets_one_warning_event_per_generation() {
     with_namespace("clear-text", |namespace| {
         let directory = Upstream::shared();
         namespace.config_map("directory", &[("ca.crt", &directory.ca())]);

@@ -45,7 +45,7 @@ fn definition() -> &'static Value {
             same(committed.pointer(version).unwrap(), served.pointer(version).unwrap()),
             "the cluster has another definition: kubectl replace -f charts/bindproxy-crds/manifests/bindproxies.yaml"
         );
-        // A new definition is served a moment after it is established.
+        // The API server serves a new CRD only a moment after the CRD is established.
         bindproxy_tests::wait::until_true("kubectl get bindproxies", PATIENCE, || {
             kubectl(&["get", "bindproxies", "--all-namespaces"]).done
         });
@@ -57,7 +57,7 @@ fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap()
 }
 
-/// Equal, where a number may be written with and without a fraction.
+/// Returns whether two JSON values are equal, treating a number with and without a fraction (1.0 and 1) as the same.
 fn same(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Object(left), Value::Object(right)) => {
@@ -72,7 +72,7 @@ fn same(left: &Value, right: &Value) -> bool {
     }
 }
 
-/// The files of one folder.
+/// Returns the manifests in one folder of test cases.
 fn cases(folder: &str) -> Vec<PathBuf> {
     let files = fs::read_dir(repository().join("tests/bindproxies").join(folder)).unwrap();
     let files: Vec<_> = files.map(|entry| entry.unwrap().path()).collect();

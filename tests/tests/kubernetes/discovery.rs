@@ -66,7 +66,7 @@ fn slapd_scales_from_two_to_four_to_one_and_no_login_fails() {
         proxies.until("two endpoints", PATIENCE, || {
             (endpoints(&[("state", "up")]) == 2 && !proxies.addresses().is_empty()).then_some(())
         });
-        // The port was closed while DNS listed no server.
+        // The proxy's LDAP port was closed while DNS listed no directory server, so wait until it reopens.
         proxies.until("the first login", PATIENCE, || {
             proxies.addresses().into_iter().all(|pod| login(pod, USER, "right") == Outcome::Code(0)).then_some(())
         });

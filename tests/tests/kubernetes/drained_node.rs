@@ -19,7 +19,7 @@ const NAME: &str = "drained";
 /// Long enough to evict all of a node's pods one after the other.
 const SECONDS: u32 = 150;
 
-/// The disruption budget allows one eviction at a time, and each pod is replaced on the other node without clients
+/// The PodDisruptionBudget allows one eviction at a time, and each pod is replaced on the other node without clients
 /// noticing. The pods spread out again once the node is back.
 #[test]
 #[cfg_attr(lacks = "second_node", ignore = "needs two nodes")]

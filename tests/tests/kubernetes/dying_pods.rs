@@ -26,8 +26,8 @@ const PHONE: &str = "soak-Phonolite";
 const PERSON: &str = "soak-Perihelion";
 
 /// Pod 0 survives the whole test, and neither its memory nor its connections grow. The others are terminated at random.
-/// A stale password counts once, a correct one is never rejected, and no client gets 49 for an upstream fault or
-/// anything other than an answer. No output contains a password or a name.
+/// A stale password counts once, a correct one is never rejected, and no client gets 49 because of an upstream fault,
+/// or receives anything other than an answer. No output contains a password or a name.
 #[test]
 fn pods_that_die_at_random_change_nothing_for_clients() {
     with_namespace("soak", |namespace| {
@@ -78,7 +78,8 @@ fn pods_that_die_at_random_change_nothing_for_clients() {
                 let another = now.uid() != victim.uid() || now.restarts() > restarts;
                 (another && now.ready() && now.metric("bindproxy_cache_entries", &[]) >= 1.0).then_some(())
             });
-            // Back-off between restarts of one container doubles from ten seconds; a pod of another uid has none.
+            // The kubelet's delay between restarts of one container doubles from ten seconds. Deleting the pod resets
+            // it, because the new pod has another UID.
             if victim.again().is_some_and(|same| same.restarts() >= 2) {
                 victim.delete();
                 proxies.until("a fresh pod", PATIENCE, || {

@@ -1,4 +1,4 @@
-//! `Ready` waits for the first contact with the directory, and for no later one.
+//! The `Ready` condition waits for the first successful contact with the directory. Later outages do not affect it.
 
 use bindproxy_tests::certificates::Signer;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;

@@ -118,7 +118,7 @@ listeners:
         let kept = directory.slapd.add_user("balancer-local", "right");
         refused_and_listed(&proxies, at(LDAP), &kept);
         assert_eq!(sources(&proxies, &kept), [(host(), "ldap".to_owned())], "the client's address");
-        // The balancer's PROXY header is accepted, because its connections come from a trusted address.
+        // The balancer's PROXY header is accepted, because the balancer's connections come from a trusted address.
         let believed = directory.slapd.add_user("balancer-header", "right");
         for _ in 0..3 {
             assert_eq!(bind_after(at(BALANCED), &header(CLIENT), &believed, "stale"), Some(49));
@@ -127,8 +127,8 @@ listeners:
         proxies
             .until("the client to be listed", PATIENCE, || (sources(&proxies, &believed) == of_client).then_some(()));
 
-        // The policy Cluster hides the balancer's address like any other, so no header is trusted any more, and nothing
-        // is forwarded.
+        // `externalTrafficPolicy: Cluster` hides the balancer's address like any other, so no PROXY header is trusted
+        // any more, and nothing is forwarded.
         proxies.patch("spec: {service: {externalTrafficPolicy: Cluster}}");
         let pod = proxies.pod(0);
         let suspect = || closed(&pod, "balanced", "untrusted_proxy_header");
@@ -142,8 +142,8 @@ listeners:
         assert_eq!(directory.slapd.binds(&forged), 0);
         assert!(!pod.log().contains(&FORGED.to_string()), "{pod} has believed a header from a node");
 
-        // The operator owns neither the address nor the values that the API server allocated, so changes to the Service
-        // leave them alone.
+        // The operator owns neither the load balancer's address nor the values that the API server allocated, so
+        // changes to the Service leave them alone.
         let now = service(&proxies);
         let ingress = now.status.and_then(|status| status.load_balancer).and_then(|balancer| balancer.ingress);
         assert_eq!(ingress.as_deref().and_then(|all| all.first()?.ip.clone()), Some(address.to_string()));
@@ -156,7 +156,7 @@ listeners:
     });
 }
 
-/// This machine, as pods see it.
+/// Returns the address of this machine, as pods see it.
 fn host() -> String {
     cluster().host_address().to_string()
 }
@@ -180,7 +180,8 @@ fn homes(proxies: &Proxies<'_>) -> (IpAddr, IpAddr) {
     (all[&home], *elsewhere.1)
 }
 
-/// Addresses that nodes have: their own, and that by which the pod's node is the gateway of its pods (tests/cluster/README.md).
+/// Returns the addresses from which a node's traffic can reach the pod: the nodes' own addresses, and the gateway
+/// address of the pod's node (tests/cluster/README.md).
 fn of_nodes(pod: &Pod) -> BTreeSet<String> {
     let IpAddr::V4(pod) = pod.address(LDAP).ip() else { panic!("{pod}: this suite is written for IPv4") };
     let [a, b, c, _] = pod.octets();

@@ -22,7 +22,7 @@ fn person(number: usize) -> String {
 
 /// Every bind that the directory answered reached its client; idle clients are closed without a notice; and the pod ends by itself.
 #[test]
-fn nothing_in_flight_is_lost() {
+fn no_bind_in_flight_is_lost_when_a_pod_is_deleted() {
     with_namespace("graceful-delete", |namespace| {
         let mut options = Options { policy: Policy { max_failures: None, ..Policy::default() }, ..Options::default() };
         options.entries.extend((0..PEOPLE).map(|n| Entry::person(&format!("person-{n}"), "A Person", "right")));

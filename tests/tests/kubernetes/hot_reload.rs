@@ -53,8 +53,8 @@ fn a_new_ttl_and_a_new_directory_apply_without_a_restart() {
     });
 }
 
-/// Pods trust the CAs that a ConfigMap with another owner currently holds: the second CA as soon as it is added, and
-/// the first no longer once it is removed.
+/// The pods trust whichever CAs a user-managed ConfigMap currently holds. They trust the second CA as soon as it is
+/// added, and stop trusting the first once it is removed.
 #[test]
 fn a_new_ca_applies_without_a_restart() {
     with_namespace("rotate-ca", |namespace| {

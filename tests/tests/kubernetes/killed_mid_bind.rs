@@ -25,7 +25,7 @@ fn no_client_hangs_when_its_pod_is_deleted_by_force() {
     a_pod_ends("forced-delete", |outcome| outcome != Outcome::TimedOut, Pod::delete_at_once);
 }
 
-/// A crash. The client's connection is reset, and the container starts again in the same pod.
+/// Simulates a crash of the proxy. The client's connection is reset, and the container starts again in the same pod.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn killed() {
@@ -44,8 +44,8 @@ fn login_aside(target: SocketAddr, name: &'static str, password: &'static str) -
     thread::spawn(move || login(target, name, password))
 }
 
-/// The other pods know what the dying pod knew, a login that it had in flight succeeds at another pod, and its
-/// replacement knows everything before it is Ready.
+/// Ends a pod, and asserts three things: the other pods have its cached failures, a login that it had in flight
+/// succeeds at another pod, and its replacement has the whole cache before it is Ready.
 fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod)) {
     with_namespace(test, |namespace| {
         let mut options = Options::default();
@@ -68,7 +68,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         wait::until_true("both binds to reach the directory", PATIENCE, || {
             directory.binds(ALICE) == 1 && directory.binds(BOB) == 1
         });
-        // This login has to wait for the verdict that the dying pod is about to get.
+        // This login has to wait for the directory's answer to the identical bind that the dying pod has forwarded.
         let waiting = login_aside(here, BOB, "stale");
 
         let watch = Stopwatch::start();
@@ -84,7 +84,7 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
         if stale != Outcome::Code(49) {
             assert!(cut_short(stale.clone()), "the stale password at the victim: {stale}");
         }
-        // If the verdict was lost with the pod, the directory is asked once more, but only once.
+        // If the directory's answer was lost with the pod, the directory is asked once more, but only once.
         let most = if stale == Outcome::Code(49) { 1 } else { 2 };
         assert!(directory.binds(BOB) <= most, "{} binds, {stale} at the victim", directory.binds(BOB));
         let learned = directory.binds(BOB);
@@ -105,7 +105,8 @@ fn a_pod_ends(test: &str, cut_short: impl Fn(Outcome) -> bool, end: impl Fn(&Pod
             Some(pod)
         });
         figures::record_seconds(&format!("{test}: until another pod is ready in its place"), watch.elapsed());
-        // The verdict on the interrupted bind may have arrived after the successor's snapshot.
+        // The result of the interrupted bind may have arrived after the replacement pod received its initial copy of
+        // the cache.
         let watch = Stopwatch::start();
         wait::until_true("the successor to hear of what came after its snapshot", PATIENCE, || {
             entries(&successor) == entries(&survivor)

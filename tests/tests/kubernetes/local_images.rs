@@ -1,4 +1,5 @@
-//! The manual's upgrade moves an installation from the tag `dev` to the version, which `make images` has loaded too.
+//! The upgrade command in the manual moves an installation from the image tag `dev` to the version's tag. `make images`
+//! loads both tags.
 
 use std::fs;
 use std::process::Command;
@@ -9,9 +10,9 @@ use bindproxy_tests::process;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The suite's installation names its tags, and the upgrade must replace them.
+/// The test suite's Helm installation sets its image tags explicitly, and the upgrade must replace them.
 #[test]
-fn the_upgrade_of_the_manual_changes_both_images() {
+fn the_manuals_upgrade_command_changes_the_operator_and_proxy_images() {
     with_namespace("local-images", |_| {
         let page = fs::read_to_string(repository().join("docs/operations-kubernetes.md")).expect("read the page");
         let command = page.lines().find(|line| line.starts_with("helm ") && line.contains(" upgrade "));

@@ -1,4 +1,4 @@
-//! Scenario 23, second half: what a person or another controller changes in our objects.
+//! Scenario 23, second half: what a person or another controller changes in the operator's objects.
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
@@ -28,7 +28,7 @@ fn the_operator_restores_its_own_fields_and_keeps_those_of_others() {
         done(&["label", "service", "corp", "team=directory"]);
         done(&["annotate", "configmap", "corp-config", "example.net/note=mine"]);
 
-        // As `kubectl edit` sends it: by another field manager, which then owns the field.
+        // Make the change as `kubectl edit` does: as another field manager, which then owns the field.
         let edited = set().metadata.generation;
         done(&["patch", "statefulset", "corp", "--patch", "{\"spec\": {\"replicas\": 1}}"]);
         proxies.until("two replicas again", PATIENCE, || {
@@ -77,7 +77,8 @@ fn the_operator_restores_its_own_fields_and_keeps_those_of_others() {
         assert_eq!(login(service, &user, "right"), Outcome::Code(0));
         proxies.condition("Progressing", "False");
 
-        // After the logins, because kube-proxy may apply the wrong port when the Service is already correct again.
+        // Change the Service's port only after the logins have ended, because kube-proxy may still apply the wrong port
+        // after the operator has restored the Service.
         let edit = "{\"spec\": {\"ports\": [{\"name\": \"ldap\", \"port\": 389, \"targetPort\": 1}]}}";
         done(&["patch", "service", "corp", "--patch", edit]);
         proxies.until("the Service as it was", PATIENCE, || {
@@ -88,7 +89,8 @@ fn the_operator_restores_its_own_fields_and_keeps_those_of_others() {
     });
 }
 
-/// A restore gives the BindProxy another UID, and creates its objects without an owner and as another field manager.
+/// A restore from a backup gives the BindProxy another UID, and creates its objects without an owner and as another
+/// field manager.
 fn restored(namespace: &Namespace, spec: &str) {
     let before = namespace.proxies("corp").incarnations();
     let secret = || namespace.get::<Secret>("corp-cluster").and_then(|secret| secret.data).expect("the Secret");
@@ -113,8 +115,8 @@ fn restored(namespace: &Namespace, spec: &str) {
     let owners = namespace.must(&["get", kinds, "--selector", "app.kubernetes.io/instance=corp", "-o", owners]);
     assert_eq!(owners.trim(), format!("{};", proxies.get().uid().expect("a UID")).repeat(7));
 
-    // Fields that the spec no longer has are removed, although the restore wrote them. So is a rollout partition, for
-    // OnDelete.
+    // The operator removes fields that the spec no longer has, although the restore from backup wrote them. It also
+    // removes the StatefulSet's rollout partition when the rollout type becomes OnDelete.
     let canary = r#"{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}"#;
     namespace.must(&["patch", "statefulset", "corp", "--patch", canary]);
     proxies.patch("spec: {rollout: {type: OnDelete}, listeners: [{name: ldap, port: 1389, tls: Disabled}]}");

@@ -12,7 +12,8 @@ const KINDS: &str = "bindproxies,statefulsets,services,configmaps,serviceaccount
 /// Long enough for three reconciliations by the operator.
 const PEACE: Duration = Duration::from_secs(15);
 
-/// Quantities and numbers are written as a person would, not as the API server writes them back.
+/// The test's spec writes quantities and numbers as a person would, not in the normalized form that the API server
+/// returns.
 #[test]
 fn the_operator_writes_nothing_while_nothing_changes() {
     with_namespace("no-churn", |namespace| {
@@ -56,7 +57,7 @@ fn the_operator_writes_nothing_while_nothing_changes() {
     });
 }
 
-/// The version of each object.
+/// Returns the resource version of each object.
 fn versions(namespace: &Namespace) -> BTreeMap<String, String> {
     let columns = "jsonpath={range .items[*]}{.kind}/{.metadata.name} {.metadata.resourceVersion}{\"\\n\"}{end}";
     let answer = namespace.kubectl(&["get", KINDS, "-o", columns]);

@@ -39,7 +39,7 @@ fn listed(items: [String; 2]) -> String {
     format!("upstreams: [{{priority: 0, {first}, {{priority: 1, {second}]")
 }
 
-/// The status names the directory that is down, and the other is enough to be Ready.
+/// Asserts that the status names the directory that is down, and that the other directory is enough to stay Ready.
 fn told(proxies: &Proxies<'_>, reasons: &[&str]) {
     proxies.condition("UpstreamsHealthy", "False");
     proxies.until(&format!("dc1 to be down for {reasons:?}"), PATIENCE, || {
@@ -184,7 +184,8 @@ impl Blackhole {
                 let socket =
                     socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).expect("a socket");
                 socket.set_nonblocking(true).expect("a socket that does not wait");
-                // This connection either is queued, or already hangs as those of the proxies will.
+                // This connection either enters the listener's queue, or already hangs, as the proxies' connections
+                // will.
                 let _under_way = SockRef::from(&socket).connect(&address);
                 TcpStream::from(socket)
             })

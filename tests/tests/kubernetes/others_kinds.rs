@@ -1,8 +1,8 @@
 //! The operator's objects for the Prometheus operator and cert-manager are checked against the CRDs that these projects
 //! publish. No field is refused or dropped, the CRDs may come and go, and the requested certificate works for clients.
 //!
-//! Their controllers do not run here: this file plays cert-manager when a certificate has to be issued. `alerts/` tests
-//! with a real Prometheus.
+//! The controllers of the Prometheus operator and cert-manager do not run here. This file stands in for cert-manager
+//! when a certificate has to be issued. The tests in `alerts/` use a real Prometheus.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -33,8 +33,8 @@ const OUTSIDE: &str = "ldap.corp.example";
 /// The operator discovers the available kinds once a minute, and reconciles each BindProxy every few seconds.
 const NOTICED: Duration = Duration::from_secs(180);
 
-/// This test runs concurrently with others, so no other test outside `without_others` may depend on whether these kinds
-/// exist.
+/// This test runs concurrently with others, so no other test outside `without_others` may depend on whether the CRDs of
+/// the Prometheus operator and cert-manager exist.
 #[test]
 fn the_published_crds_keep_every_field_that_the_operator_writes() {
     with_namespace("others-kinds", |namespace| {
@@ -80,7 +80,7 @@ monitoring:
 
         // Defaults that the CRDs add must not cause the operator to write the objects again.
         let (versions, applied) = (versions(namespace), applies(namespace));
-        // The operator's counter of reconciles includes the BindProxies of other tests.
+        // Wait for a fixed time, because the operator's reconciliation counter includes the BindProxies of other tests.
         std::thread::sleep(Duration::from_secs(4 * u64::from(RESYNC_SECONDS)));
         assert_eq!(self::versions(namespace), versions);
         assert_eq!(applies(namespace), applied, "written again and again");

@@ -11,7 +11,7 @@ const REPOSITORY: &str = "localhost/bindproxy";
     any(lacks = "history", lacks = "own_cluster"),
     ignore = "needs the history of git and a cluster that was started here"
 )]
-fn a_pinned_release_becomes_ready_serves_and_loads_changes() {
+fn a_bind_proxy_pinned_to_an_earlier_release_becomes_ready_serves_and_loads_changes() {
     let release = releases::previous();
     with_namespace("pinned", |namespace| {
         let directory = Upstream::shared();
@@ -33,14 +33,14 @@ fn a_pinned_release_becomes_ready_serves_and_loads_changes() {
         proxies.ready();
         assert_ne!(applied_hash(&proxies), hash);
 
-        // The operator must accept an optional field that the release knows.
+        // The operator must accept an optional field that the pinned release supports.
         proxies.patch("spec: {upstreams: [{name: dc1, host: dc1.invalid, tls: {keyExchange: Classical}}]}");
         proxies.condition("Accepted", "True");
         assert_eq!(proxies.incarnations(), pods);
     });
 }
 
-/// Returns the hash in the status, after checking that every pod reports it.
+/// Returns the configuration hash in the BindProxy's status, after checking that every pod reports it.
 fn applied_hash(proxies: &Proxies<'_>) -> String {
     let hash = proxies.status().config_hash.expect("a hash");
     for pod in proxies.pods() {

@@ -59,7 +59,7 @@ impl<'n> Helpdesk<'n> {
 }
 
 #[test]
-fn every_command_works_with_the_documented_rights_and_the_bundle_has_no_names() {
+fn every_plugin_command_works_with_the_documented_rights_and_the_support_bundle_has_no_names() {
     with_namespace("plugin", |namespace| {
         let directory = Upstream::shared();
         let spec = format!(
@@ -148,7 +148,7 @@ fn with_a_wrong_ca_the_servers_are_never_reported_healthy_and_status_says_why() 
 /// Covers the configuration mistakes that show when connecting to a directory server. Each upstream of the BindProxy
 /// has a different one.
 #[test]
-fn check_names_each_mistake_and_the_field_that_corrects_it() {
+fn the_check_command_names_each_mistake_and_the_field_that_corrects_it() {
     with_namespace("plugin-check", |namespace| {
         let mut directory = Upstream::start(Settings::default());
         let (plain, secure) = (directory.address(), directory.secure_address());

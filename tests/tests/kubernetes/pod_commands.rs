@@ -7,7 +7,7 @@ use bindproxy_tests::kubernetes::clients::{Outcome, login};
 use bindproxy_tests::kubernetes::{Namespace, Upstream, with_namespace};
 
 #[test]
-fn status_offenders_explain_and_flush_work_by_kubectl_exec() {
+fn the_status_offenders_explain_and_flush_commands_work_through_kubectl_exec() {
     with_namespace("pod-commands", |namespace| {
         let directory = Upstream::shared();
         let proxies = namespace.bind_proxy("corp", &format!("replicas: 2\nupstreams: [{}]", directory.clear("dc1")));
@@ -27,7 +27,7 @@ fn status_offenders_explain_and_flush_work_by_kubectl_exec() {
         let status: Value = serde_json::from_str(&exec(namespace, &["status", "-o", "json"])).expect("JSON");
         assert_eq!(status["version"], env!("CARGO_PKG_VERSION"), "{status}");
 
-        // The name appears only in answers to queries by name. Lists show hashes unless configured otherwise.
+        // A bind name appears only in answers to queries for that name. Lists show hashes unless configured otherwise.
         let offenders = exec(namespace, &["offenders"]);
         assert!(offenders.lines().count() >= 2, "{offenders}");
         let explained = exec(namespace, &["explain", &user]);

@@ -5,9 +5,10 @@ use bindproxy_tests::slapd::Slapd;
 
 /// Asserts that slapd's failure count and its log show one failed bind of this name, however many clients tried.
 ///
-/// A pod that gets no answer from a name's coordinator within 100 ms proceeds without a lease, because a hanging login
-/// is worse than one more attempt. That can happen on a busy machine, and the pods count it. slapd's failure count may
-/// be higher only by that count, and never by more than the number of pods.
+/// A pod asks a name's coordinating member for permission before it forwards a bind. Without an answer within 100 ms it
+/// forwards the bind anyway, because a hanging login is worse than one more attempt. That can happen on a busy machine,
+/// and the pods count these timeouts. slapd's failure count may be higher only by the number of timeouts, and never by
+/// more than the number of pods.
 pub(crate) fn counted_once(proxies: &Proxies<'_>, slapd: &Slapd, name: &str, log: &Log) {
     let (counted, asked) = (slapd.failures(name), slapd.binds(name));
     let unleased = proxies.metric("bindproxy_cluster_leases_total", &[("result", "unleased")]);

@@ -39,7 +39,8 @@ pub(crate) fn bind_after(target: SocketAddr, first: &[u8], name: &str, password:
     (answer.message_id() == 1).then(|| answer.code())
 }
 
-/// Returns the sources that are listed for this name, each with the listener that it came through.
+/// Returns the client addresses that the proxies report for this bind name, each with the listener that it came
+/// through.
 pub(crate) fn sources(proxies: &Proxies<'_>, name: &str) -> Vec<(String, String)> {
     let pod = proxies.pod(0).name();
     let arguments = ["exec", &pod, "-c", "bindproxy", "--", "/bindproxy", "offenders", "--output", "json"];
@@ -79,7 +80,8 @@ listeners:
         proxies.ready();
         let pod = proxies.pod(0);
 
-        // Through the load balancer. The directory rejects the first bind, and the proxy rejects the second.
+        // Send the binds with a PROXY header, as the load balancer would. The directory rejects the first bind, and the
+        // proxy rejects the second.
         let believed = directory.slapd.add_user("proxied", "right");
         for _ in 0..3 {
             let code = bind_after(pod.address(TRUSTING), &header(CLIENT), &believed, "stale");

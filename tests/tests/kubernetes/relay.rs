@@ -16,7 +16,7 @@ fn target(namespace: &Namespace, ordinal: u32, priority: u32) -> String {
     format!("{{name: server-{ordinal}, host: {host}, port: 9390, priority: {priority}}}")
 }
 
-/// The name of the pod that answers behind the relay.
+/// Returns the name of the pod that answers a request through the relay port.
 fn who_answers(relay: SocketAddr) -> Option<String> {
     let (_, body) = scrape::get(relay, "/statusz")?;
     let status: Value = serde_json::from_str(&body).ok()?;

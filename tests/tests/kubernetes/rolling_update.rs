@@ -13,7 +13,7 @@ const PEOPLE: usize = 10;
 const DEVICES: usize = 5;
 const REPLICAS: usize = 3;
 const TAG: &str = "e2e-another-name";
-/// Three pods, each with its pause before SIGTERM, its drain, its start and `minReadySeconds`.
+/// Time for the rollout of three pods, each with its pause before SIGTERM, its drain, its start and `minReadySeconds`.
 const LIMIT: Duration = Duration::from_secs(240);
 
 /// At most one pod is unready at any time, and every valid login succeeds. Each stale password reaches the directory

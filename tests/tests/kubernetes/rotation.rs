@@ -117,7 +117,7 @@ fn the_client_certificate_for_a_directory_is_rotated_without_a_restart() {
     });
 }
 
-/// During the three documented steps, the pods never reject each other and keep their cache.
+/// During the three documented steps of the rotation, the pods never reject each other, and they keep their cache.
 #[test]
 fn the_cluster_ca_and_certificate_are_rotated_without_a_restart() {
     with_namespace("rotate-cluster", |namespace| {
@@ -173,8 +173,8 @@ fn the_cluster_ca_and_certificate_are_rotated_without_a_restart() {
     });
 }
 
-/// The keys in the Secret reach the pods. Failures that are cached while pods have different keys are tested without
-/// Kubernetes.
+/// Checks only that the hashing keys in the Secret reach the pods. Failures that are cached while pods have different
+/// keys are tested without Kubernetes.
 #[test]
 fn the_hashing_key_is_rotated_without_a_restart() {
     with_namespace("rotate-key", |namespace| {
@@ -211,7 +211,7 @@ fn change(namespace: &Namespace, data: Value) {
     assert!(answer.done, "{}", answer.errors);
 }
 
-/// How often each pod has read its files again.
+/// Returns how often each pod has reloaded its files.
 fn reloads(proxies: &Proxies<'_>) -> Vec<f64> {
     let count = |pod: &Pod| pod.metric("bindproxy_config_reloads_total", &[("result", "success")]);
     proxies.pods().iter().map(count).collect()
@@ -233,7 +233,7 @@ fn assert_connected(proxies: &Proxies<'_>) {
     assert_eq!(connected.status, "True", "PeersConnected: {} {}", connected.reason, connected.message);
 }
 
-/// Each pod sees the two others at once, not only when the operator asks.
+/// Waits until each of the three pods itself reports the two others as alive, without relying on the operator's status.
 fn whole(proxies: &Proxies<'_>) {
     proxies.until("three pods that see each other", PATIENCE, || {
         let alive = |status: &Value| {

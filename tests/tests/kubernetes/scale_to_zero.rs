@@ -52,7 +52,7 @@ fn the_service_keeps_its_address_through_scaling_to_zero_and_back() {
         let row: Vec<&str> = shown.lines().nth(1).unwrap_or_default().split_whitespace().collect();
         assert_eq!(row[..5], ["corp", "False", "ScaledToZero", "0", "0"], "{shown}");
 
-        // The pods that wait for the Secret make the operator create another.
+        // The operator creates the deleted cluster Secret again when the new pods wait for it.
         namespace.must(&["delete", "secret", "corp-cluster"]);
         proxies.scale(2);
         proxies.ready();
@@ -64,7 +64,7 @@ fn the_service_keeps_its_address_through_scaling_to_zero_and_back() {
         for pod in proxies.pods() {
             assert_eq!(login(pod.address(LDAP_PORT), &user, "stale"), Outcome::Code(49), "{pod}");
         }
-        // No pod was left to keep the cache.
+        // No pod was left to keep the cache, so the stale password has reached the directory again.
         assert_eq!(directory.slapd.failures(&user), 1, "slapd's counter begins anew at a success");
         assert_eq!(directory.slapd.binds(&user), 4, "one failure and one login in each of its two lives");
     });

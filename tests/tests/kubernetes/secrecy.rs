@@ -1,4 +1,4 @@
-//! Names are hidden unless the spec says otherwise, and passwords always are.
+//! Bind names are hidden in the output unless the spec says otherwise. Passwords are always hidden.
 
 use bindproxy_tests::kubernetes::clients::{LDAP_PORT, Outcome, login};
 use bindproxy_tests::kubernetes::secrecy::Search;
@@ -8,8 +8,8 @@ const STALE: &str = "stale-Zibeline-2648";
 const RIGHT: &str = "right-Vavasour-5170";
 const LOUD: &str = "secrecy-Meerschaum";
 
-/// This also proves that the search for secrets works: a name appears in the log only if the pods are configured not to
-/// hide names, and a password does not appear even then.
+/// This proves that the tests' search of the log for secrets works: a name appears in the log only if the pods are
+/// configured not to hide names, and a password does not appear even then.
 #[test]
 fn names_are_shown_only_if_the_spec_asks_for_them() {
     with_namespace("secrecy", |namespace| {

@@ -1,4 +1,4 @@
-//! Scenario 21: the proxy as a lone native sidecar, by the example and by injection.
+//! Scenario 21: the proxy as a standalone native sidecar, added as in the documented example or by injection.
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
@@ -62,10 +62,11 @@ fn the_policy_of_the_chart_injects_the_sidecar_into_pods_that_request_it() {
     });
 }
 
-/// This is why the sidecars of the manual form a cluster. slapd locks at the third failure, and only two pods run at a time.
+/// Standalone sidecars each send an old password once, which is why the sidecars in the manual form a cluster. slapd
+/// locks at the third failure, and only two pods run at a time.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn each_new_pod_tries_an_old_password_again_until_the_account_is_locked() {
+fn each_new_standalone_sidecar_tries_an_old_password_again_until_the_account_is_locked() {
     with_namespace("sidecar-pods", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("sidecar-pods", "right");
@@ -91,7 +92,8 @@ fn starts_first_ends_last_and_holds_no_job(namespace: &Namespace, add: Add<'_>) 
     let unique = namespace.name();
     let user = directory.slapd.add_user(&format!("job-{unique}"), "right");
 
-    // The first command binds at once and is not repeated: it finds a proxy that serves, or the Job fails.
+    // The Job's first command binds immediately and is not retried, so the Job fails unless the sidecar is already
+    // serving.
     let script = format!(
         "{right} || exit 8; for i in 1 2 3 4 5; do {stale} && exit 9; done; {right}",
         right = whoami(&user, "right"),
@@ -183,7 +185,7 @@ fn whoami(user: &str, password: &str) -> String {
     format!("ldapwhoami -x -H ldap://127.0.0.1:3389 -D '{user}' -w {password}")
 }
 
-/// The status of a container, an init container or not.
+/// Returns the status of a container or an init container.
 fn status(pod: &Pod, name: &str) -> ContainerStatus {
     let mut statuses = pod.status.iter().flat_map(|status| {
         status.container_statuses.iter().flatten().chain(status.init_container_statuses.iter().flatten())
@@ -221,7 +223,7 @@ fn with_snippet(mut pod: Value) -> Value {
     pod
 }
 
-/// The pod with the label that asks for injection, and perhaps with the name of a configuration.
+/// Returns the pod with the label that requests sidecar injection, and optionally with the name of a configuration.
 fn asking(mut pod: Value, configuration: Option<&str>) -> Value {
     pod["metadata"]["labels"] = json!({INJECT: "true"});
     if let Some(configuration) = configuration {
@@ -230,7 +232,7 @@ fn asking(mut pod: Value, configuration: Option<&str>) -> Value {
     pod
 }
 
-/// The ConfigMap of the documentation, with another directory in it.
+/// Returns the ConfigMap from the documentation, pointed at the given directory server.
 fn configuration(name: &str, directory: &Upstream) -> String {
     let mut object: Value = serde_saphyr::from_str(&documented("kind: ConfigMap")).expect("the ConfigMap is YAML");
     assert_eq!(object["metadata"]["name"], "bindproxy-sidecar");
@@ -242,7 +244,7 @@ fn configuration(name: &str, directory: &Upstream) -> String {
     object.to_string()
 }
 
-/// The object of the example that contains this text.
+/// Returns the Kubernetes object from the documented example that contains this text.
 fn documented(text: &str) -> String {
     let example = std::fs::read_to_string(repository().join("deploy/examples/kubernetes/sidecar.yaml")).unwrap();
     example.split("\n---\n").find(|object| object.contains(text)).expect(text).to_owned()

@@ -1,4 +1,4 @@
-//! Adds up the audit events about the phones, as a SIEM would.
+//! Adds up the audit events about the phones with old passwords, as a SIEM would.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -13,7 +13,7 @@ use crate::phones::{self, TRIES};
 use crate::site::Site;
 
 pub(crate) struct Audited {
-    /// By bind name and address.
+    /// The totals of each phone, keyed by bind name and address.
     phones: HashMap<(String, String), Phone>,
 }
 
@@ -24,7 +24,7 @@ struct Phone {
 }
 
 impl Audited {
-    /// Follows the members' files until they have all failures, or no event has come for a long time.
+    /// Follows the members' audit files until they contain all failures, or no event has come for a long time.
     pub(crate) fn read(site: &Site, phones: usize) -> Self {
         let unheard = |user: Person| ((user.dn(), phones::address(user).to_string()), Phone::default());
         let mut audited = Self { phones: (0..phones).map(Person).map(unheard).collect() };

@@ -28,7 +28,8 @@ impl Service {
         Self { clients, ..self }
     }
 
-    /// Visits a member once for each person. Returns for how many people `visit` was true.
+    /// Calls `visit` once for each person, with a randomly chosen member. Returns the number of people for whom it
+    /// returned true.
     pub(crate) fn spread(&mut self, people: Range<usize>, visit: impl Fn(Person, &Endpoint) -> bool + Sync) -> usize {
         let choices: Vec<usize> = people.clone().map(|_| self.random.random_range(0..self.members.len())).collect();
         in_parallel(
@@ -45,7 +46,8 @@ impl Service {
     }
 }
 
-/// Returns the bind's result code. The server closes first, or ports in TIME_WAIT would use up those of the client.
+/// Returns the bind's result code. Waits for the server to close first, because otherwise sockets in TIME_WAIT would
+/// use up the client's ports.
 pub(crate) fn bind_and_leave(mut connection: Connection, person: Person, password: &str) -> u32 {
     let code = connection.bind(&person.dn(), password);
     let id = connection.next_id();
@@ -54,7 +56,8 @@ pub(crate) fn bind_and_leave(mut connection: Connection, person: Person, passwor
     code
 }
 
-/// Shares the numbers out among several clients. Returns for how many `step` was true.
+/// Distributes the numbers among several parallel clients, which call `step` for each. Returns how often `step`
+/// returned true.
 pub(crate) fn in_parallel<C: Send>(
     clients: usize,
     numbers: Range<usize>,

@@ -1,4 +1,4 @@
-//! Measures and prints what the site costs, for `docs/bench.md`.
+//! Measures and prints the resource use of the large test deployment, for `docs/bench.md`.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ pub(crate) fn memory(what: &str, site: &Site) -> f64 {
     peak
 }
 
-/// Prints how long `offenders --locked` takes. No account is locked while the index is disabled, so the index stays
-/// valid.
+/// Prints how long `offenders --locked` takes with and without slapd's index on the lock attribute. No account gets
+/// locked while that index is disabled, so the index stays valid.
 pub(crate) fn search_for_locks(slapd: &mut Slapd) {
     const ROUNDS: usize = 9;
     let mut unindexed = directory::settings();

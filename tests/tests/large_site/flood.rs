@@ -1,4 +1,4 @@
-//! Invented names fill every table of one member.
+//! Binds with invented names fill every in-memory table of one member.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use crate::directory::{self, THRESHOLD};
 use crate::site::{Site, WORKERS};
 use crate::{clients, costs, options};
 
-/// The bound that `docs/bench.md` states.
+/// The limit on peak memory that `docs/bench.md` states.
 const MAX_PEAK_MB: f64 = 200.0;
 /// The cache size of a BindProxy.
 const MAX_ENTRIES: usize = 100_000;
@@ -50,7 +50,8 @@ fn measure_the_cluster_traffic_caused_by_invented_names() {
 
 /// Returns how many names got "wrong password" each time.
 ///
-/// Connections that are opened one after the other go to different workers, so a repeated name is in the tables of all.
+/// Connections that are opened one after the other go to different worker threads, so a repeated name ends up in the
+/// tables of every worker.
 pub(crate) fn flood(member: &Endpoint, numbers: Range<usize>, tries: usize) -> usize {
     clients::in_parallel(
         clients::PARALLEL_CLIENTS,

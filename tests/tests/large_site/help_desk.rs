@@ -1,4 +1,4 @@
-//! What `explain` and `report` say about the phones.
+//! What `explain` and `report` say about the phones that send old passwords.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ pub(crate) const CALLERS: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct Explained {
-    /// The number of callers with each `finding`.
+    /// The number of users for whom `explain` returned each `finding`.
     pub(crate) findings: BTreeMap<String, usize>,
-    /// The callers with an old password whose `devices` are their phone and nothing else.
+    /// The number of users with an old password for whom `explain` lists their phone, and nothing else, in `devices`.
     pub(crate) with_source: usize,
 }
 
-/// Asks the members in turn about users from the whole range.
+/// Runs `explain` at the members in turn, for a sample of users from the whole range.
 pub(crate) fn explain(site: &Site, users: usize) -> Explained {
     let mut explained = Explained::default();
     for (caller, member) in (0..CALLERS).zip(site.members.iter().cycle()) {

@@ -1,4 +1,5 @@
-//! A real slapd with 100,000 accounts behind three members: what the help desk is told there, and what it costs.
+//! A real slapd with 100,000 accounts behind three members: what the help desk is told there, and what resources the
+//! members use.
 //!
 //! The tests take minutes and measure an optimised proxy, so they are ignored. `make large-site` runs them.
 

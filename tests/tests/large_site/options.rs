@@ -3,7 +3,7 @@
 const ACCOUNTS_VARIABLE: &str = "BINDPROXY_LARGE_SITE_ACCOUNTS";
 const KEEP_VARIABLE: &str = "BINDPROXY_LARGE_SITE_KEEP";
 
-/// Returns the size of the site. All other numbers are shares of it.
+/// Returns the number of accounts in the test deployment. All other sizes are fractions of it.
 pub(crate) fn accounts() -> usize {
     let text = std::env::var(ACCOUNTS_VARIABLE).unwrap_or_default();
     if text.is_empty() {

@@ -5,7 +5,8 @@ use std::net::Ipv4Addr;
 use crate::clients::{self, Service};
 use crate::directory::{self, Person};
 
-/// Enough attempts to lock an account without the proxy, although hardly any member sees five of them.
+/// Enough attempts to lock an account without the proxy. They are spread over the members, so hardly any single member
+/// sees five of them.
 pub(crate) const TRIES: usize = 8;
 
 pub(crate) fn address(user: Person) -> Ipv4Addr {

@@ -1,4 +1,4 @@
-//! What three members cost without a state file, as the pods of a BindProxy have none.
+//! The resource use of three members that have no state file, like the pods of a BindProxy.
 
 use crate::clients::{self, PARALLEL_CLIENTS};
 use crate::directory::{self, Person};

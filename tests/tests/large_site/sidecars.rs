@@ -17,7 +17,7 @@ use crate::options;
 /// The limit in `deploy/examples/sidecars/wiki.yaml`.
 const LIMIT_BYTES: u64 = 128 << 20;
 const MAX_IDLE_BYTES: u64 = 30_000_000;
-/// Three rounds of anti-entropy.
+/// Long enough for three rounds of anti-entropy, in which members compare their caches.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
 /// Starts proxies with the settings of the example. Each knows those that have started before it.
@@ -57,7 +57,7 @@ fn flood_once_and_repeatedly(sidecar: &Endpoint, names: Range<usize>) {
 /// A sidecar without a limit on its CPU has a worker for each core of its node.
 #[test]
 #[ignore = "takes minutes: make large-site"]
-fn a_sidecar_stays_within_the_memory_of_the_example() {
+fn a_sidecar_stays_within_the_memory_limit_of_the_example_manifest() {
     let slapd = directory::start(0);
     let names = options::accounts() * 5 / 4;
     for workers in [2, 32] {
@@ -67,8 +67,8 @@ fn a_sidecar_stays_within_the_memory_of_the_example() {
         assert!(peak("while idle", &sidecars) < MAX_IDLE_BYTES);
         let attacked = sidecars[0].endpoint();
         flood_once_and_repeatedly(&attacked, 0..names / 2);
-        // A new connection goes to the worker with the fewest connections, so holding these sends the second flood to
-        // the other workers.
+        // A new connection goes to the worker thread with the fewest connections. So keeping these connections open
+        // sends the second flood of names to the other workers.
         sidecars[0].wait_for_gauge("bindproxy_connections_active", &[], 0.0);
         let _idle: Vec<_> = (0..workers / 2).map(|_| attacked.connect()).collect();
         flood_once_and_repeatedly(&attacked, names / 2..names);

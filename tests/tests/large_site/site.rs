@@ -20,7 +20,7 @@ use crate::directory::{HELP_DESK, SERVICE_ACCOUNT, STAFF_PASSWORD};
 pub(crate) const WORKERS: usize = 2;
 /// The default of `audit.intervalSeconds`.
 pub(crate) const AUDIT_INTERVAL_SECONDS: u64 = 300;
-/// After a write, a member pauses 50 times as long as the write took.
+/// After writing its state file, a member pauses 50 times as long as the write took.
 const MAX_WAIT_FOR_STATE_FILE: Duration = Duration::from_secs(900);
 
 pub(crate) struct Site {
@@ -54,7 +54,8 @@ impl Site {
         site
     }
 
-    /// Replaces the members one by one, with the default drain. Returns the longest drain.
+    /// Replaces the members one by one, each with the default graceful shutdown. Returns the duration of the longest
+    /// shutdown.
     pub(crate) fn roll(&mut self) -> Duration {
         let mut longest = Duration::ZERO;
         for number in (0..self.members.len()).rev() {
@@ -88,7 +89,8 @@ impl Site {
         serde_json::from_str(&body).expect("JSON")
     }
 
-    /// Waits until a member has written its state file once more. A mistyped name gives it something new to save.
+    /// Waits until a member has written its state file once more. A bind with a mistyped name gives the member
+    /// something new to save.
     pub(crate) fn wait_for_a_state_file(&self) {
         let saved_at = || self.members.iter().map(Member::saved_at).max();
         let before = saved_at();

@@ -29,7 +29,8 @@ fn no_account_is_locked_and_the_help_desk_reports_are_accurate() {
 
     let mut refused = everybody_logs_in(&site, &slapd, &mut service, accounts);
     directory::change_passwords(&slapd, phones);
-    // The first login after a change waits 250 ms, so a few clients would need minutes.
+    // Use many clients. The proxy delays the first login after a password change by 250 ms, so a few clients would need
+    // minutes.
     refused += site.service().with_parallel_clients(64).log_in(0..phones, Person::second_password);
 
     let failed_before = help_desk::failed_binds(&site);
@@ -53,7 +54,7 @@ fn no_account_is_locked_and_the_help_desk_reports_are_accurate() {
     println!("all members are replaced; the longest drain took {:.1?}", site.roll());
     let after = help_desk::failed_binds(&site);
     promises.judge(after == before, format!("the report has {after} of its {before} failed binds"));
-    // There is one event for the first failure, one for each whole interval, and one for the remainder.
+    // There is one audit event for the first failure, one for each whole audit interval, and one for the remainder.
     let allowed_events = 2 + polling.elapsed().as_secs() / AUDIT_INTERVAL_SECONDS;
     judge_audit(&Audited::read(&site, phones), phones, allowed_events, &mut promises);
     judge_help_desk(&site, phones, direct_locks, &mut promises);

@@ -1,4 +1,5 @@
-//! What 389 DS hides, its local policies, and when it considers an account locked.
+//! Which lockout data 389 DS hides from the service account, how its local password policies apply, and when it
+//! considers an account locked.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use parking_lot::MutexGuard;
 
 use crate::{PASSWORD, PATIENT, SOFT_LOCKOUT, TURN_AT_389};
 
-/// The server with a threshold of 3, and a service account with the recommended access rules.
+/// A 389 DS with a lockout threshold of 3, and a service account with the recommended access rules.
 struct Setting {
     server: &'static DirectoryServer389,
     service_account: String,
@@ -35,7 +36,8 @@ impl Setting {
             ("nsslapd-pwpolicy-local", "on"),
         ];
         front::replace(&mut server.admin(), "cn=config", &policy);
-        // The service account's own entry does not show that accounts can be read, and this test may be the first.
+        // Add another account. Reading its own entry does not show that the service account can read other accounts,
+        // and no earlier test may have added one.
         server.add_user(&format!("beside-{service_account}"), "right");
         let setting = Self {
             server,
@@ -61,7 +63,7 @@ impl Setting {
         );
     }
 
-    /// Adds an account with a local policy, and returns the DNs of both.
+    /// Adds an account with a local password policy, and returns the DNs of the account and the policy.
     fn add_under(&mut self, name: &str, settings: &[(&str, &str)]) -> (String, String) {
         let (dn, policy) = (self.server.add_user(name, "right"), format!("cn={name},{PEOPLE}"));
         let classes = [("objectClass", "ldapsubentry"), ("objectClass", "passwordpolicy")];
@@ -98,10 +100,10 @@ fn a_new_password_ends_a_lockout_although_the_unlock_time_stays_in_the_entry() {
     assert_eq!(login(&server.endpoint(), &dn, "present"), 0);
 }
 
-/// The end of throttling, `explain`, and the simulation's model all derive the time of the first failure from the end
-/// of the window.
+/// 389 DS stores only the end of the observation window. The proxy (to decide when throttling ends), `explain`, and the
+/// simulation's model all derive the time of the first failure from it.
 #[test]
-fn only_the_first_failure_sets_the_end_of_the_window() {
+fn only_the_first_failure_sets_the_end_of_the_observation_window() {
     const FAR: &[u8] = b"20990101000000Z";
     let setting = Setting::new("window-reader");
     let (server, dn) = (setting.server, setting.server.add_user("dated", "right"));
@@ -115,7 +117,7 @@ fn only_the_first_failure_sets_the_end_of_the_window() {
 }
 
 #[test]
-fn a_local_policy_has_its_own_threshold_and_tracking() {
+fn a_local_password_policy_has_its_own_lockout_threshold_and_password_change_tracking() {
     let mut setting = Setting::new("local-reader");
     let server = setting.server;
     server.modify(&server.add_user("tracked", "former"), &[(Change::Replace, "userPassword", &[b"present"])]);

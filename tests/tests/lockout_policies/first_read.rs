@@ -33,7 +33,7 @@ fn a_server_that_has_not_answered_yet_is_reported_as_pending_not_unprotected() {
 }
 
 #[test]
-fn a_mistyped_base_is_not_blamed_on_access_rules_alone() {
+fn a_mistyped_base_dn_is_not_blamed_on_access_rules_alone() {
     let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
     let check_with = |unit: &str| {

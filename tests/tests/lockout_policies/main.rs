@@ -68,7 +68,7 @@ fn set(directory: &dyn TestDirectory, dn: &str, attributes: &[(&str, String)]) {
     directory.modify(dn, &changes.collect::<Vec<_>>());
 }
 
-/// The proxy believes that it can read accounts if it finds one.
+/// The proxy concludes that it can read accounts only if it finds one, so the directory needs at least one.
 fn add_account(directory: &dyn TestDirectory) {
     let dn = directory.add_user("changed", "former");
     directory.modify(&dn, &[(Change::Replace, "userPassword", &[b"present"])]);

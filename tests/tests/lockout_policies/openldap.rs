@@ -1,4 +1,4 @@
-//! What slapd hides, and which of its policies applies to an account.
+//! Which lockout data slapd hides from the service account, and which of its password policies applies to an account.
 
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::reading::{Reading, check};
@@ -60,7 +60,7 @@ fn one_hidden_attribute_fails_the_check_and_is_never_reported_as_safe() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_access_rule_of_each_release_protects_and_passes_the_check() {
+fn the_access_rule_documented_in_each_release_protects_accounts_and_passes_the_check_command() {
     for release in releases::all() {
         // The guide has the rule as LDIF with folded lines.
         let guide = release.file("docs/prepare-openldap.md").replace(",\n ", ",");
@@ -79,8 +79,8 @@ fn the_access_rule_of_each_release_protects_and_passes_the_check() {
         let warns = output.contains("hides which policy")
             && output.contains(&grant::rule(Kind::OpenLdap, &grant::Grantee::usual(&service_account)));
         assert_eq!(warns, !attributes.contains("pwdPolicySubentry"), "{release}: {output}");
-        // No access rule reveals which of the two policies is the default, so the proxy assumes the strictest with each
-        // of them.
+        // No release's access rule reveals which of the two policies is the default, so with each rule the proxy
+        // assumes the stricter policy.
         assert!(output.contains("for such an account lasts 1440 min"), "{release}: {output}");
         reading.guess(&strict, 12);
         assert!(!slapd.locked(&strict) && slapd.failures(&strict) > 0, "{release}");
@@ -129,7 +129,7 @@ fn a_single_hidden_account_is_detected_at_its_login_and_other_entries_are_ignore
 }
 
 #[test]
-fn each_account_has_the_budget_of_its_own_policy() {
+fn soft_lockout_limits_the_failures_of_each_account_by_its_own_policy() {
     let (slapd, service_account) = start(&Settings::default());
     let [four, seven, never] = [("four", "TRUE", "4"), ("seven", "TRUE", "7"), ("never", "FALSE", "3")]
         .map(|(name, locks, most)| add_under(&slapd, name, &[("pwdLockout", locks), ("pwdMaxFailure", most)]));
@@ -153,7 +153,7 @@ fn each_account_has_the_budget_of_its_own_policy() {
 }
 
 #[test]
-fn the_default_policy_is_read_from_a_configuration_that_shows_it() {
+fn the_default_policy_is_read_from_cn_config_if_that_is_readable() {
     let global = "database config\naccess to * by users read";
     let (slapd, service_account) = start(&Settings { global, ..Settings::default() });
     add_under(&slapd, "four", &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "4")]);
@@ -175,7 +175,7 @@ fn a_configured_policy_does_not_cover_an_account_whose_own_policy_is_hidden() {
 }
 
 #[test]
-fn a_reduced_reserve_is_reported_by_check_log_and_status() {
+fn a_soft_lockout_reserve_that_shrinks_to_fit_the_threshold_is_reported_by_check_log_and_status() {
     const TOLD: &str = "softLockout.reserve shrinks from 2 to 1";
     let slapd = Slapd::start(&Settings::default());
     let service_account = slapd.add_user("reader", PASSWORD);
@@ -190,7 +190,7 @@ fn a_reduced_reserve_is_reported_by_check_log_and_status() {
 }
 
 #[test]
-fn explain_agrees_with_slapd_about_the_right_password() {
+fn explain_agrees_with_slapd_about_whether_the_correct_password_logs_in() {
     let (slapd, service_account) = start(&Settings::default());
     let reading = Reading::with(&slapd, &service_account, PASSWORD, &[PATIENT]);
     let (past, future) = ("20200101000000Z", "20990101000000Z");

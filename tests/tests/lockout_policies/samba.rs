@@ -79,10 +79,10 @@ fn a_fine_grained_policy_is_followed_or_reported_as_hidden() {
     assert!(reading.explain(&service_account)["account"]["maxFailures"].is_null());
 }
 
-/// Because of this, the failure budget is not renewed when a lockout ends, and the simulation's model keeps the
-/// failures too.
+/// Because Samba keeps its failure count when a lockout ends, soft lockout allows no new failures at that point. The
+/// simulation's model of the directory keeps the failures in the same way.
 #[test]
-fn failures_outlast_a_lock_that_is_shorter_than_the_window() {
+fn failures_outlast_a_lockout_that_is_shorter_than_the_observation_window() {
     const SECOND: &str = "-10000000";
     let (samba, _turn) = with_threshold("2");
     let (dn, usual) = (samba.add_user("locked-twice", "right"), samba.admin().values(DOMAIN, "lockoutDuration"));

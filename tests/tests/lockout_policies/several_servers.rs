@@ -1,4 +1,4 @@
-//! The safety verdict of a proxy with several servers.
+//! Whether a proxy with several directory servers reports accounts as safe from lockout.
 
 use std::process::Command;
 
@@ -33,9 +33,10 @@ fn a_server_that_never_locks_does_not_hide_one_that_does() {
     assert_eq!(status(&reading.proxy)["lockout"]["reason"], "Safe");
 }
 
-/// If the standbys were queried one after the other, their timeouts would add up to far more than the test waits.
+/// If the standby servers were queried one after the other, their timeouts would add up to far more than the test
+/// waits.
 #[test]
-fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_later_server() {
+fn silent_standby_servers_delay_the_first_safety_status_by_one_timeout_and_do_not_fail_a_later_server() {
     let (slapd, service_account) = start();
     let links: Vec<Forwarder> = (0..20).map(|_| Forwarder::start(slapd.endpoint().socket_address())).collect();
     let mut configuration = Configuration::default().upstream("primary", &slapd.endpoint(), "");
@@ -52,7 +53,7 @@ fn silent_standbys_delay_the_first_verdict_by_one_timeout_and_do_not_fail_a_late
 }
 
 #[test]
-fn the_shadow_report_says_that_it_excludes_soft_lockout() {
+fn the_shadow_mode_report_says_that_it_excludes_soft_lockout() {
     let (slapd, service_account) = start();
     let shadow = ("cache", "mode: Shadow");
     for (sections, says) in [(&[shadow, SOFT_LOCKOUT][..], true), (&[shadow], false)] {

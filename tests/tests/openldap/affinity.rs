@@ -1,4 +1,5 @@
-//! `strategy: Affinity`: of two servers that each count failed binds, only one counts those of a name.
+//! `strategy: Affinity` sends all binds of a name to the same server. So of two servers that each count failed binds,
+//! only one counts the failures of that name.
 
 use std::sync::OnceLock;
 
@@ -8,7 +9,7 @@ use bindproxy_tests::stale_device::login;
 use bindproxy_tests::two_directories::TwoDirectories;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// Enough for both servers to get some.
+/// Enough bind names that each of the two servers is assigned some.
 const NAMES: usize = 41;
 /// More than the directory's threshold.
 const GUESSES: usize = 5;
@@ -30,7 +31,7 @@ fn assert_shared_out(homes: &[usize]) {
     assert!(homes.contains(&0) && homes.contains(&1), "{homes:?}");
 }
 
-/// Half of the names on connections of their own, half on one long connection.
+/// Half of the names bind on separate connections, and the other half on one long-lived connection.
 #[test]
 fn one_server_counts_all_failures_of_a_name() {
     let directories = directories();
@@ -50,7 +51,7 @@ fn one_server_counts_all_failures_of_a_name() {
 
 /// FreeRADIUS looks each user up as a service account, and then binds as the user on the same connection.
 #[test]
-fn a_user_bind_moves_from_the_service_accounts_server_to_the_users_server() {
+fn a_user_bind_after_a_service_account_bind_goes_to_the_server_assigned_to_the_user() {
     let directories = directories();
     let proxy = proxy(directories, 1);
     let names = directories.add_users("looked-up", NAMES);
@@ -88,7 +89,7 @@ fn homes(TwoDirectories(servers): &TwoDirectories, front: &Proxy, names: &[Strin
 }
 
 #[test]
-fn names_move_only_while_their_server_is_down() {
+fn names_move_to_another_server_only_while_their_assigned_server_is_down() {
     let mut directories = TwoDirectories::start(&Settings::default());
     let proxy = proxy(&directories, 1);
     let names = directories.add_users("moving", NAMES);
@@ -109,7 +110,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn names_are_distributed_by_weight() {
+    fn names_are_distributed_over_the_servers_by_weight() {
         const NAMES: usize = 2_000;
         let directories = directories();
         let proxy = proxy(directories, 3);

@@ -70,7 +70,7 @@ fn two_devices_of_one_ipv6_network_are_told_apart() {
 }
 
 #[test]
-fn logins_go_on_while_events_are_lost() {
+fn logins_continue_while_audit_events_are_lost() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("unaudited", "right");
     let syslog = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -124,7 +124,7 @@ fn accept(syslog: &TcpListener, identity: &Pair) -> Connection {
     BufReader::new(StreamOwned::new(ServerConnection::new(identity.server_config()).unwrap(), stream))
 }
 
-/// Reads a message after its length (RFC 5425), and returns the name in it.
+/// Reads one length-prefixed syslog message (RFC 5425), and returns the bind name in it.
 fn audited_name(connection: &mut Connection) -> String {
     let mut length = Vec::new();
     connection.read_until(b' ', &mut length).unwrap();
@@ -151,7 +151,8 @@ fn a_syslog_server_with_tls_that_restarts_misses_no_event() {
         let dn = slapd.add_user(name, "right");
         assert_eq!(login(&proxy.endpoint(), &dn, "old"), 49);
         println!("{name}");
-        // The second event comes on the same connection, and the third finds it closed.
+        // The second event arrives on the same connection as the first. When the proxy sends the third, it finds that
+        // connection closed.
         let mut current = connection.take().unwrap_or_else(|| accept(&syslog, &identity));
         assert_eq!(audited_name(&mut current), name);
         connection = Some(current).filter(|_| name != "siem-second");
@@ -159,7 +160,7 @@ fn a_syslog_server_with_tls_that_restarts_misses_no_event() {
 }
 
 #[test]
-fn status_and_check_say_that_the_file_cannot_be_written() {
+fn status_and_check_say_that_the_audit_file_cannot_be_written() {
     let slapd = Slapd::shared();
     let (files, dn) = (Scratch::new("audit"), slapd.add_user("audit-lost", "right"));
     let file = files.join("missing/audit.json");
@@ -188,7 +189,7 @@ fn status_and_check_say_that_the_file_cannot_be_written() {
 }
 
 #[test]
-fn the_event_of_a_sprayed_password_names_its_service() {
+fn the_audit_event_for_a_sprayed_password_names_the_application_that_sent_it() {
     let slapd = Slapd::shared();
     let files = Scratch::new("audit");
     let file = files.join("audit.json");

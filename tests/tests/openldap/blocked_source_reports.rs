@@ -1,5 +1,5 @@
-//! What the help desk and the security team are told about a source that was blocked after too many guesses. The oracle
-//! is a bind with the right password.
+//! What the help desk and the security team are told about a source that was blocked after too many guesses. The tests
+//! verify each statement with a bind with the correct password.
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
@@ -136,7 +136,7 @@ fn explain_says_when_all_applications_are_blocked_and_when_a_new_password_has_en
 }
 
 #[test]
-fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_event() {
+fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_audit_event() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
@@ -147,7 +147,8 @@ fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_
     guess(first, MAIL, 0..100);
     let stop = wait::until("the gossip", PATIENCE, || Some(explain(second)["stop"].take()).filter(Value::is_object));
     assert_eq!(stop["sources"][0]["source"], json!("127.20.4.17"));
-    // A flush waits until the other member has all earlier facts, so that it knows that the block was reported.
+    // A flush waits until the other member has received all earlier gossip, so that member then knows that the block
+    // was reported.
     run(first, &["flush", "nobody"]);
     assert_eq!([MAIL, WIKI].map(|source| bind(second, source, RIGHT)), [49, 0]);
 
@@ -160,7 +161,7 @@ fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_
     );
 }
 
-/// Ends the proxies, and returns their events whose field `action` names a block.
+/// Stops the proxies, and returns their audit events whose `action` field names a block.
 fn events_of_blocks(proxies: &mut [Proxy], files: &Scratch, action: &str) -> Vec<Value> {
     proxies.iter().for_each(Proxy::terminate);
     proxies.iter_mut().for_each(|proxy| assert!(proxy.wait(PATIENCE).success()));
@@ -173,7 +174,7 @@ fn events(files: &Scratch) -> Vec<Value> {
 }
 
 #[test]
-fn blocking_one_source_and_blocking_all_each_cause_an_event_and_their_binds_are_logged() {
+fn blocking_one_source_and_blocking_all_each_cause_an_audit_event_and_their_binds_are_logged() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: OCSF, operations: [Logins], output: {{file: {}}}", files.join("audit").display());
@@ -217,7 +218,7 @@ fn the_status_page_names_the_blocked_application() {
 }
 
 #[test]
-fn check_prints_the_guesses_that_the_manual_shows_and_only_warns_if_there_is_no_limit() {
+fn check_prints_the_number_of_allowed_guesses_from_the_manual_and_warns_only_without_a_guess_limit() {
     let slapd = directory("1800");
     let about_guesses = |soft_lockout: &str| {
         let (status, output) = check(&protecting(&slapd, soft_lockout).start());

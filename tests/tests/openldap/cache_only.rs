@@ -1,4 +1,4 @@
-//! A proxy without account state tracking states its risk, and reads no account by itself.
+//! A proxy without account state tracking warns that accounts can still be locked, and reads no account by itself.
 
 use bindproxy_tests::front;
 use bindproxy_tests::proxy::{Configuration, Proxy};
@@ -15,7 +15,7 @@ fn startup_log(proxy: &Proxy) -> String {
 }
 
 #[test]
-fn check_warns_with_the_time_until_a_lockout_and_the_line_to_add() {
+fn check_warns_a_cache_only_setup_with_the_time_until_a_lockout_and_the_configuration_line_to_add() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let cache_only = Configuration::in_front_of(&slapd.endpoint());

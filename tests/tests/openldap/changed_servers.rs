@@ -1,4 +1,4 @@
-//! A change of the directory servers waits until one of them answers.
+//! A configuration change that replaces the directory servers stays pending until one of the new servers answers.
 
 use std::fs;
 use std::net::TcpListener;
@@ -55,7 +55,7 @@ fn files_of(Identity { certificate_file, key_file }: &Identity) -> String {
 }
 
 #[test]
-fn logins_keep_working_after_a_mistake_in_any_field() {
+fn logins_keep_working_after_a_reload_with_a_mistake_in_any_upstream_field() {
     let slapd = with_alice(&Settings { demands_certificates: true, tls: TlsOffer::Version12, ..Settings::default() });
     let folder = Scratch::new("stranger");
     let foreign = Authority::new(folder.path());
@@ -90,7 +90,7 @@ fn logins_keep_working_after_a_mistake_in_any_field() {
 }
 
 #[test]
-fn a_pending_change_does_not_affect_the_servers_in_use_or_fail_a_service_account_login() {
+fn a_pending_server_change_does_not_affect_the_servers_in_use_or_fail_a_service_account_login() {
     let slapd = with_alice(&Settings::default());
     let readers = [slapd.add_user("reader", "first"), slapd.add_user("next-reader", "second")];
     let files = Scratch::new("reader");
@@ -104,7 +104,7 @@ fn a_pending_change_does_not_affect_the_servers_in_use_or_fail_a_service_account
     files.write("password", "second");
     expect_to_wait(&proxy, "tls.caFile");
 
-    // Different people cannot share a connection.
+    // Log in as different users, who cannot share a directory connection.
     let mut clients = Vec::new();
     for number in 0..8 {
         let dn = slapd.add_user(&format!("user-{number}"), "right");
@@ -120,7 +120,7 @@ fn a_pending_change_does_not_affect_the_servers_in_use_or_fail_a_service_account
 }
 
 #[test]
-fn during_an_outage_a_mistaken_change_waits_and_a_working_one_is_applied() {
+fn during_an_outage_a_mistaken_server_change_stays_pending_and_a_working_one_is_applied() {
     let mut old = with_alice(&Settings::default());
     let new = with_alice(&Settings::default());
     let proxy = serving(&Configuration::in_front_of(&old.endpoint()));
@@ -193,7 +193,7 @@ fn replace_the_ca(added_to_file: &str) {
 }
 
 #[test]
-fn a_server_that_hangs_holds_up_neither_a_correction_nor_a_shutdown() {
+fn a_new_server_that_hangs_delays_neither_a_corrected_configuration_nor_a_shutdown() {
     let slapd = with_alice(&Settings::default());
     let mut proxy = serving(&Configuration::in_front_of(&slapd.endpoint()));
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -213,7 +213,7 @@ fn a_server_that_hangs_holds_up_neither_a_correction_nor_a_shutdown() {
 }
 
 #[test]
-fn sighup_reload_force_and_require_directory_false_each_force_a_pending_change() {
+fn a_pending_server_change_is_forced_by_sighup_by_reload_force_and_by_disabling_require_directory() {
     let slapd = with_alice(&Settings::default());
     let working = Configuration::in_front_of(&slapd.endpoint());
     let by_signal = serving(&working);
@@ -231,7 +231,7 @@ fn sighup_reload_force_and_require_directory_false_each_force_a_pending_change()
 }
 
 #[test]
-fn a_proxy_that_has_never_reached_a_server_applies_every_change() {
+fn a_proxy_that_has_never_reached_a_server_applies_every_server_change_at_once() {
     let proxy = nowhere().start();
     proxy.write(&nowhere());
     assert_eq!(command(&proxy, &["reload"]).0, 0);

@@ -45,7 +45,8 @@ fn binds_and_searches_name_the_client() {
         let dn = slapd.add_user(&format!("addressed-{value}").to_lowercase(), "right");
         let (_proxy, mut client) = client_of(&slapd, value);
         if value == "Auto" {
-            // The first health check finds out that this is not Active Directory.
+            // The proxy sends the client address only after its first health check has shown that the server is not
+            // Active Directory.
             wait::until_true("the server to be known", PATIENCE, || {
                 client.call(&read("ou=people,dc=example,dc=org"));
                 lines("\"ou=people", " SRCH base=").contains(&true)
@@ -62,7 +63,7 @@ fn binds_and_searches_name_the_client() {
     }
 }
 
-/// slapd refuses controls after a bind of version 2.
+/// slapd rejects controls after an LDAPv2 bind.
 #[test]
 fn no_client_address_is_sent_for_ldapv2_clients() {
     let slapd = super::directory();

@@ -1,4 +1,4 @@
-//! The commands that ask a running proxy, with `--config`.
+//! The commands that query a running proxy can find it through `--config`.
 
 use std::process::Command;
 
@@ -9,7 +9,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{process, saved};
 
 #[test]
-fn the_commands_find_address_and_token_in_the_configuration() {
+fn the_commands_find_the_admin_address_and_token_in_the_configuration() {
     const TOKEN: &str = "0123456789abcdef";
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
@@ -34,7 +34,7 @@ fn the_commands_find_address_and_token_in_the_configuration() {
     let (status, output) = run(&["status", "--admin", &url], Some(&proxy.file()));
     assert!(status == Some(1) && output.contains("--config"), "the variable's token goes nowhere else: {output}");
 
-    // Only the section `admin` is read, and its path is relative to the file's folder.
+    // The commands read only the `admin` section, and a path in it is relative to the configuration file's folder.
     let port = proxy.admin_address().port();
     let own =
         format!("admin: {{address: '{}', tokenFile: copy}}\ncache: {{keyFile: unreadable}}\n", proxy.admin_address());

@@ -15,7 +15,8 @@ use bindproxy_tests::{odd_certificates, ports};
 
 use crate::mistakes::{fails, works};
 
-/// `root KEY`, then `sign NAME ISSUER KEY EXTENSIONS [OPTIONS]`. `server.crt` gets all that were signed, the last first.
+/// Shell functions that create certificates. Call `root KEY`, then `sign NAME ISSUER KEY EXTENSIONS [OPTIONS]`.
+/// `server.crt` collects all signed certificates, the last one first.
 const FUNCTIONS: &str = r#"
 p256='ec -pkeyopt ec_paramgen_curve:P-256' p521='ec -pkeyopt ec_paramgen_curve:P-521'
 brainpool='ec -pkeyopt ec_paramgen_curve:brainpoolP256r1'
@@ -35,7 +36,7 @@ const PIN: &str = "set tls.pinnedCertificateFile to";
 const OTHER_KEY: &str = "an RSA key of 2048 bits or more";
 const OTHER_SUITES: &str = "ECDHE with AES-GCM or ChaCha20";
 
-/// The files that a script has created.
+/// The folder of certificates and keys that a shell script has created.
 struct Site(Scratch);
 
 impl Site {
@@ -133,7 +134,7 @@ fn a_signature_that_cannot_be_verified_is_reported() {
 }
 
 #[test]
-fn the_suggested_fixes_for_signatures_work_with_a_directory() {
+fn the_suggested_fixes_for_unverifiable_certificate_signatures_work_with_a_directory() {
     let mut slapd = Slapd::start(&Settings::default());
     let port = slapd.ldaps().socket_address().port();
     for (script, told, field, file) in [
@@ -196,7 +197,7 @@ fn pinning_is_not_suggested_for_a_server_key_that_cannot_be_verified() {
     }
 }
 
-/// GnuTLS, with which Debian 12 builds slapd, refuses in other ways than OpenSSL.
+/// Debian 12 builds slapd with GnuTLS, which refuses a handshake in other ways than OpenSSL.
 #[test]
 fn check_says_what_a_directory_without_common_tls_parameters_must_offer() {
     for (tls, key) in [(TlsOffer::All, "ed448"), (TlsOffer::Version12, "ed448"), (TlsOffer::WithoutAead, "$p256")] {
@@ -210,11 +211,11 @@ fn check_says_what_a_directory_without_common_tls_parameters_must_offer() {
 #[test]
 fn check_says_what_a_server_without_a_common_cipher_suite_must_offer() {
     let site = Site::of(r#"root "$p256"; sign server root rsa:2048 $host"#);
-    // What Windows Server 2012 R2 has for an RSA key.
+    // The cipher suites that Windows Server 2012 R2 offers for an RSA key.
     let suites = "ECDHE-RSA-AES256-SHA384:DHE-RSA-AES256-GCM-SHA384:AES256-GCM-SHA384";
     site.is_told(&["-tls1_2", "-cipher", suites], &["no cipher suite", OTHER_SUITES]);
 
-    // Windows itself answers with a reset.
+    // Without a common cipher suite, Windows answers with a TCP reset.
     let windows = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = windows.local_addr().unwrap().port();
     std::thread::spawn(move || {
@@ -227,7 +228,7 @@ fn check_says_what_a_server_without_a_common_cipher_suite_must_offer() {
 }
 
 #[test]
-fn certificate_errors_of_relays_members_and_clients_are_explained_too() {
+fn certificate_errors_of_relay_targets_cluster_members_and_clients_are_explained_in_plain_words() {
     let site = Site::of(r#"root "$p256"; sign server root "$p256" "$host,URI:bindproxy://corp" -sha224"#);
     let assert_told = |output: &str| {
         let told = ["is signed with SHA-224, which this proxy cannot verify", "SHA-256, SHA-384 or SHA-512"];

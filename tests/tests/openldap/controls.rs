@@ -20,8 +20,8 @@ const CONSTRAINT_VIOLATION: u32 = 19;
 const INSUFFICIENT_ACCESS: u32 = 50;
 const UNWILLING_TO_PERFORM: u32 = 53;
 
-/// Runs a scenario directly, through a proxy with the defaults, and through one with the soft lockout. Each run has an
-/// account of its own, which has logged in on that path, so that the proxy has its password as known-good.
+/// Runs a scenario on three paths: directly, through a proxy with the defaults, and through one with soft lockout. Each
+/// run has its own account, which has already logged in on that path, so that the proxy knows its correct password.
 fn on_each_path(settings: &Settings, scenario: impl Fn(&Site, &Endpoint, &str)) {
     let site = Site::start(settings);
     let directory = site.slapd.endpoint();
@@ -83,7 +83,7 @@ fn an_expired_password_does_not_log_in() {
 }
 
 #[test]
-fn a_new_password_must_follow_the_rules() {
+fn a_new_password_must_follow_the_directorys_password_policy() {
     on_each_path(&Settings::default(), |site, front, dn| {
         site.set_policy(&[("pwdCheckQuality", "2"), ("pwdMinLength", "5"), ("pwdInHistory", "3")]);
         let mut client = logged_in(front, dn);
@@ -129,7 +129,7 @@ fn an_anonymous_client_is_refused_after_another_has_logged_in() {
 }
 
 #[test]
-fn the_size_limit_ends_a_search() {
+fn the_directorys_size_limit_ends_a_search() {
     on_each_path(&Settings { global: "sizelimit 2", ..Settings::default() }, |_, front, dn| {
         let answers = logged_in(front, dn).call(&search(PEOPLE, Scope::Subtree));
         assert_eq!((answers.len(), answers[answers.len() - 1].code()), (3, SIZE_LIMIT_EXCEEDED));
@@ -193,7 +193,7 @@ fn min_version_keeps_clients_of_tls_1_2_out() {
         ways.map(|(address, more)| {
             let mut client = Command::new("openssl");
             client.args(["s_client", version, "-connect", &address.to_string()]).args(more);
-            // The exit status also depends on how the connection ends.
+            // Check the output rather than the exit status, which also depends on how the connection ends.
             process::outcome(client.stdin(std::process::Stdio::null())).1.contains("New, TLSv1.")
         })
     };

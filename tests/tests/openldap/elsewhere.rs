@@ -16,7 +16,7 @@ use crate::every_directory::pasted_names::run;
 
 const PLACES: &str = "[{name: Wi-Fi, hint: 'grep {login} radius.log'}, {name: Windows desktops}]";
 
-/// Starts a directory that locks at `max_failures`, and returns it with Alice's DN.
+/// Starts a directory that locks after `max_failures` failures, and returns it with Alice's DN.
 fn directory(max_failures: u32, settings: &Settings) -> (Slapd, String) {
     let slapd = Slapd::start(settings);
     let policy = format!("cn=default,ou=policies,{SUFFIX}");
@@ -105,7 +105,7 @@ fn a_lockout_by_failures_that_bypass_the_proxy_is_not_blamed_on_a_bind() {
 }
 
 #[test]
-fn a_reload_adds_the_elsewhere_places_and_their_hints_to_explain() {
+fn a_reload_adds_the_configured_systems_that_bypass_the_proxy_and_their_hints_to_explain() {
     let (slapd, alice) = directory(10, &Settings::default());
     let unsafe_login = slapd.add_user("a$(id)", "right");
     let proxy = reading(&slapd).start();
@@ -123,7 +123,7 @@ fn a_reload_adds_the_elsewhere_places_and_their_hints_to_explain() {
 }
 
 #[test]
-fn three_repeated_tokens_count_as_devices_until_guesses_join_them() {
+fn three_repeated_wrong_passwords_are_reported_as_old_devices_until_guesses_join_them() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     let tokens = ["phone", "tablet", "laptop"];
@@ -138,7 +138,7 @@ fn three_repeated_tokens_count_as_devices_until_guesses_join_them() {
 }
 
 #[test]
-fn repeated_tokens_count_as_devices_even_if_they_lock_the_account_or_are_throttled() {
+fn repeated_wrong_passwords_are_reported_as_devices_even_if_they_lock_the_account_or_are_throttled() {
     let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let (plain, soft) = (reading(&slapd).start(), reading(&slapd).section("softLockout", "reserve: 2").start());
@@ -154,7 +154,7 @@ fn repeated_tokens_count_as_devices_even_if_they_lock_the_account_or_are_throttl
 }
 
 #[test]
-fn without_account_state_the_last_step_is_a_flush_that_lets_the_correct_password_in() {
+fn without_account_state_the_last_step_in_explain_is_a_flush_that_lets_the_correct_password_in() {
     let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 900").start();
@@ -177,7 +177,7 @@ fn without_account_state_the_last_step_is_a_flush_that_lets_the_correct_password
 }
 
 #[test]
-fn failures_before_a_flush_and_under_other_names_are_not_reported_as_elsewhere() {
+fn failures_before_a_flush_and_under_other_names_are_not_reported_as_bypassing_the_proxy() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).section("elsewhere", PLACES).start();
     for _ in 0..3 {
@@ -196,8 +196,8 @@ fn failures_before_a_flush_and_under_other_names_are_not_reported_as_elsewhere()
 }
 
 #[test]
-fn a_password_that_is_retried_after_each_ttl_is_not_reported_as_elsewhere() {
-    // The TTL decides at a directory that does not show when a password was changed.
+fn a_password_that_is_retried_after_each_ttl_is_not_reported_as_bypassing_the_proxy() {
+    // Hide the time of the password change, so that cached failures expire by their TTL.
     let access = ["to attrs=pwdChangedTime by * none", "to * by * read"].map(str::to_owned).to_vec();
     let (slapd, alice) = directory(10, &Settings { access, ..Settings::default() });
     let ttls = "firstTTLSeconds: 1, ttlSeconds: 1, maxTTLSeconds: 1";
@@ -210,7 +210,7 @@ fn a_password_that_is_retried_after_each_ttl_is_not_reported_as_elsewhere() {
 }
 
 #[test]
-fn repeats_in_shadow_mode_are_not_reported_as_elsewhere() {
+fn repeated_failures_forwarded_in_shadow_mode_are_not_reported_as_bypassing_the_proxy() {
     let (slapd, alice) = directory(6, &Settings::default());
     let proxy = reading(&slapd).section("cache", "mode: Shadow").section("elsewhere", PLACES).start();
     fail(&proxy.endpoint(), &alice, "old", 4);
@@ -220,7 +220,7 @@ fn repeats_in_shadow_mode_are_not_reported_as_elsewhere() {
 }
 
 #[test]
-fn a_typo_before_a_login_does_not_hide_failures_from_elsewhere() {
+fn a_typo_before_a_login_does_not_hide_failures_that_bypass_the_proxy() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     fail(&proxy.endpoint(), &alice, "rihgt", 1);
@@ -233,7 +233,7 @@ fn a_typo_before_a_login_does_not_hide_failures_from_elsewhere() {
 }
 
 #[test]
-fn after_a_restart_explain_says_that_its_count_may_be_too_low() {
+fn after_a_restart_explain_says_that_the_proxys_own_failure_count_may_be_too_low() {
     let (slapd, alice) = directory(10, &Settings::default());
     let before = reading(&slapd).start();
     ["one", "two", "three"].iter().for_each(|guess| fail(&before.endpoint(), &alice, guess, 1));
@@ -260,7 +260,7 @@ fn a_hidden_failure_count_is_not_reported_as_a_number() {
 }
 
 #[test]
-fn explain_counts_failures_at_another_member_and_says_if_it_does_not_answer() {
+fn explain_includes_failures_seen_by_another_member_and_says_if_that_member_does_not_answer() {
     let (slapd, alice) = directory(10, &Settings::default());
     let files = Scratch::new("elsewhere");
     let [first, second] = two_members(&reading(&slapd).section("elsewhere", PLACES), &files);
@@ -292,13 +292,14 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_user_who_tries_a_locked_account_does_not_hide_failures_from_elsewhere() {
+    fn a_user_who_tries_a_locked_account_does_not_hide_failures_that_bypass_the_proxy() {
         let (slapd, alice) = directory(3, &Settings::default());
         let proxy = reading(&slapd).section("elsewhere", PLACES).start();
         fail(&proxy.endpoint(), &alice, "typo", 1);
         assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
         fail(&slapd.endpoint(), &alice, "old", 3);
-        // A bind that comes within the precision of the directory's timestamps could have caused the lockout.
+        // Wait, because a bind that is closer to the lockout than the precision of the directory's timestamps could be
+        // taken for its cause.
         std::thread::sleep(std::time::Duration::from_secs(4));
         fail(&proxy.endpoint(), &alice, "right", 4);
         let explained = explain(&proxy);

@@ -10,12 +10,12 @@ use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 
-/// The configured policy would allow only three logins in flight.
+/// More than the three concurrent logins that soft lockout would allow under the configured policy.
 const LOGINS: usize = 9;
 const PASSWORD: &str = "service-password";
 
 #[test]
-fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exempting_it() {
+fn an_account_whose_policy_never_locks_has_unlimited_concurrent_logins_and_gets_no_advice_to_exempt_it() {
     let slapd = Slapd::start(&Settings::default());
     let policy = format!("cn=exempt,ou=policies,{SUFFIX}");
     let never_locks = [
@@ -44,8 +44,9 @@ fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exemp
     logins.allow(1);
     assert_eq!(login(&proxy.endpoint(), &dn, PASSWORD), 0);
 
-    // Identical binds of any account wait for the first one (single-flight), so the test releases that one once the
-    // others have joined it. They have joined when the only worker has answered a later client.
+    // A bind waits for an identical one that is in flight, whatever the account. So the test releases the first bind
+    // only when the others are waiting for it. That is the case once the only worker thread has answered a later
+    // client.
     let mut clients = [(); LOGINS].map(|()| proxy.endpoint().connect());
     clients.iter_mut().for_each(|client| client.send(&request::message(1, &request::bind(&dn, PASSWORD))));
     logins.wait_for(2);
@@ -53,8 +54,8 @@ fn logins_of_an_exempt_account_all_run_at_once_and_the_log_does_not_advise_exemp
     logins.allow(1);
     logins.wait_for(1 + LOGINS);
 
-    // The logins of an account that can lock would arrive too, after a wait for their slots. The proxy reports that, at the
-    // latest when they fail.
+    // For an account that can lock, the concurrent logins would reach the directory as well, but only after waiting
+    // their turn. The proxy would report that at the latest when they fail, so make them fail.
     slapd.modify(&dn, &[(Change::Replace, "userPassword", &[b"changed"])]);
     logins.allow(LOGINS);
     let refused = clients.iter_mut().map(|client| client.frame().code()).filter(|code| *code == 49).count();

@@ -12,7 +12,8 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// Returns the exit status and the output of a check with one upstream. `more` follows it in the file.
+/// Returns the exit status and the output of `check --connect` with one upstream. `more` is appended to the
+/// configuration after that upstream.
 fn check(upstream: &str, more: &str) -> (Option<i32>, String) {
     let files = Scratch::new("first-check");
     files.write("hash.key", (1..=32).collect::<Vec<u8>>());
@@ -97,7 +98,7 @@ fn a_filter_for_people_that_matches_no_user_gets_a_warning() {
 }
 
 #[test]
-fn a_folder_that_the_service_has_yet_to_create_is_only_a_warning() {
+fn a_missing_folder_for_the_state_or_audit_file_is_only_a_warning() {
     let slapd = Slapd::shared();
     let files =
         "cache: {keyFile: hash.key, stateFile: state/failures}\naudit: {format: ECS, output: {file: log/audit.json}}";

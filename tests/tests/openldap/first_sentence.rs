@@ -1,5 +1,5 @@
-//! The first sentence of `explain` where OpenLDAP or the proxy knows little. The oracle is a direct bind with the right
-//! password.
+//! The first sentence of `explain` where OpenLDAP or the proxy knows little. The tests verify it with a direct bind
+//! with the correct password.
 
 use bindproxy_core::account::{Kind, grant};
 use bindproxy_tests::proxy::Configuration;
@@ -17,7 +17,7 @@ use crate::every_directory::settled::start;
 const LONG_AGO: &str = "20200101000000Z";
 
 #[test]
-fn the_first_sentence_says_why_the_correct_password_is_rejected() {
+fn the_first_sentence_of_explain_says_why_the_correct_password_is_rejected() {
     let (directory, reading) = start(&[]);
     for (user, attribute, value, sentence) in [
         ("told-old", "pwdChangedTime", LONG_AGO, "The password of {} has expired."),
@@ -60,7 +60,7 @@ fn a_hidden_pwd_max_age_is_not_mistaken_for_a_password_that_never_expires() {
 }
 
 #[test]
-fn with_several_policies_the_one_that_the_account_names_applies() {
+fn with_several_password_policies_explain_uses_the_one_that_the_account_names() {
     const FOR_EVER: &str = "cn=services,ou=policies,dc=example,dc=org";
     let entries = format!(
         "dn: {FOR_EVER}\nobjectClass: device\nobjectClass: pwdPolicy\ncn: services\npwdAttribute: userPassword\n"
@@ -77,7 +77,7 @@ fn with_several_policies_the_one_that_the_account_names_applies() {
 }
 
 #[test]
-fn the_state_file_keeps_the_cause_of_a_lock() {
+fn the_state_file_keeps_the_cause_of_a_lockout_across_a_restart() {
     let slapd = Slapd::shared();
     let files = Scratch::new("cause");
     let key = files.write("key", (1..=32).collect::<Vec<u8>>());
@@ -112,7 +112,8 @@ mod slow {
         assert!(about_refused(&slapd, &proxy, &guessed).ends_with(", by different passwords."));
         assert_eq!(ask(&proxy, "guessed").1["devices"][0]["forwarded"], 3);
 
-        // The last digit of a name's short hash selects its table, and 2,048 addresses of another name fill that table.
+        // The proxy keeps failure statistics in several tables, selected by the last digit of a name's short hash.
+        // Failures of another name from 2,048 addresses fill the selected table.
         let table = |of: &serde_json::Value| of["shortHash"].as_str().unwrap().chars().last();
         for wanted in ["guessed", "slipped"].map(|user| table(&ask(&proxy, user).1)) {
             let mut busy = (0..1_100).map(|number| Slapd::dn(&format!("busy-{number}")));

@@ -15,10 +15,10 @@ fn status(proxy: &Proxy) -> Value {
     serde_json::from_str(&proxy.get("/api/v1/status").unwrap().1).unwrap()
 }
 
-/// The table keeps the 64 shards that it started with, so each has room for four names, and one is full long before the
-/// others.
+/// The table of known-good passwords keeps the 64 shards that it started with. So each shard has room for four names,
+/// and one is full long before the others.
 #[test]
-fn the_warning_comes_before_the_first_name_is_evicted_and_ends_after_its_fix() {
+fn the_full_table_warning_comes_before_the_first_name_is_evicted_and_ends_after_its_fix() {
     let slapd = Slapd::start(&Settings::default());
     let with = |cache| Configuration::in_front_of(&slapd.endpoint()).section("cache", cache);
     let proxy = with("").start();
@@ -40,9 +40,9 @@ fn the_warning_comes_before_the_first_name_is_evicted_and_ends_after_its_fix() {
     assert_eq!(status(&proxy)["warnings"], Value::Null);
 }
 
-/// The manual calculates with these numbers.
+/// The manual's capacity calculations rely on these numbers.
 #[test]
-fn an_account_uses_two_events_of_the_account_record_capacity() {
+fn status_shows_that_one_login_uses_two_entries_of_the_capacity_for_account_records() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("recorded", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();

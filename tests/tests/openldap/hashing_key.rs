@@ -1,5 +1,5 @@
-//! Failures that were cached under the previous hashing key end like all others, and members with different keys are
-//! reported.
+//! Failures that were cached under the previous hashing key are cleared like all others, and members with different
+//! keys are reported.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(1_200);
 fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) -> Configuration) {
     let slapd = Slapd::start(&Settings::default());
     let (service_account, files) = (slapd.add_user("reader", "reader-password"), Scratch::new("hashing-key"));
-    // A failure just after a change would be remembered only briefly.
+    // Backdate the password change, because a failure just after a change would be cached only briefly.
     let dn = slapd.add_user_with("early", "former", &[("pwdChangedTime", &time_after(-3_600))]);
     let password = files.write("password", "reader-password").display().to_string();
     let [old, new] = ["old", "new"].map(|name| files.write(name, new_hash_key()).display().to_string());
@@ -44,12 +44,12 @@ fn a_password_that_had_failed_gets_in_once_it_is_set(protect: fn(Configuration) 
 }
 
 #[test]
-fn a_password_that_is_set_during_a_rotation_is_accepted_although_it_had_failed() {
+fn a_password_that_is_set_during_a_key_rotation_is_accepted_although_it_had_failed() {
     a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration);
 }
 
 #[test]
-fn a_password_that_is_set_during_a_rotation_passes_soft_lockout_although_it_had_failed() {
+fn a_password_that_is_set_during_a_key_rotation_passes_soft_lockout_although_it_had_failed() {
     a_password_that_had_failed_gets_in_once_it_is_set(|configuration| configuration.section("softLockout", ""));
 }
 

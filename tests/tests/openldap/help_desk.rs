@@ -1,4 +1,4 @@
-//! The commands find their proxy, say what they cannot know, and give the steps that help.
+//! The help desk commands find the running proxy, say what they cannot know, and give the steps that help.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -43,7 +43,7 @@ fn reading(slapd: &Slapd) -> Configuration {
 }
 
 #[test]
-fn after_a_lockout_from_elsewhere_the_last_step_unlocks_and_the_users_phone_is_not_blamed() {
+fn after_a_lockout_that_bypassed_the_proxy_explain_advises_an_unlock_and_does_not_blame_the_phone() {
     let slapd = directory("1800");
     let (proxy, alice) = (reading(&slapd).start(), Slapd::dn("alice"));
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
@@ -73,7 +73,7 @@ fn the_unlock_command_works_for_a_dn_that_needs_base64() {
 }
 
 #[test]
-fn a_lockout_by_guesses_names_their_source_and_not_the_users_phone() {
+fn explain_blames_a_lockout_by_guesses_on_their_source_and_not_on_the_users_phone() {
     let slapd = directory("1800");
     let proxy = reading(&slapd).start();
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
@@ -94,7 +94,7 @@ fn explain_suggests_no_flush_for_a_phone_with_an_old_password() {
     let proxy = reading(&slapd).start();
     let [bob, carol] = [("bob", RIGHT), ("carol", "former")].map(|(user, password)| slapd.add_user(user, password));
     assert_eq!(login(&proxy.endpoint(), &carol, "former"), 0);
-    // The directory dates a change in whole seconds.
+    // The directory records the time of a password change in whole seconds.
     std::thread::sleep(std::time::Duration::from_millis(1_100));
     slapd.modify(&carol, &[(Change::Replace, "userPassword", &[RIGHT.as_bytes()])]);
     slapd.modify(&carol, &[(Change::Delete, "pwdReset", &[])]);
@@ -132,7 +132,7 @@ fn without_account_state_explain_says_so_and_reports_that_no_server_is_up() {
 }
 
 #[test]
-fn all_spellings_of_a_dn_are_one_person() {
+fn all_spellings_of_a_dn_are_reported_as_one_person() {
     let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("spelled", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
@@ -177,7 +177,7 @@ fn a_password_rejected_without_being_forwarded_logs_one_line_for_each_cause() {
 }
 
 #[test]
-fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
+fn the_status_page_stops_saying_that_logins_work_when_one_has_failed() {
     let slapd = Slapd::start(&Settings::default());
     let (dn, address) = (slapd.add_user("somebody", "right"), ports::free_address());
     let configuration = Configuration::in_front_of(&slapd.endpoint());
@@ -195,7 +195,7 @@ fn the_page_stops_saying_that_logins_work_when_one_has_failed() {
 }
 
 #[test]
-fn the_commands_find_the_file_that_run_finds() {
+fn the_commands_find_the_same_configuration_file_as_the_run_command() {
     let slapd = Slapd::shared();
     let files = Scratch::new("default-file");
     let token = files.write("admin.token", "0123456789abcdef0123456789abcdef");

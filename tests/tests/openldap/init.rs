@@ -90,7 +90,7 @@ fn with_a_certificate_the_proxy_serves_ldaps_and_shadow_mode_forwards_every_bind
 }
 
 #[test]
-fn a_client_that_trusts_the_named_file_accepts_the_self_signed_certificate() {
+fn a_client_that_trusts_the_file_that_init_names_accepts_the_self_signed_certificate() {
     let (slapd, _) = start(&Settings::default());
     let init = Init::default();
     for name in ["", "a b", "proxy:636", "ldaps://proxy", "a,b"] {
@@ -130,7 +130,7 @@ fn adding_the_printed_access_rule_is_enough_to_read_accounts() {
 }
 
 #[test]
-fn a_directory_that_does_not_show_its_kind_gets_a_cache_only_configuration() {
+fn a_directory_whose_product_cannot_be_identified_gets_a_cache_only_configuration() {
     let (slapd, service_account) =
         start(&Settings { global: "access to dn.base=\"\" by * none", ..Settings::default() });
     let init = Init::default();
@@ -367,7 +367,7 @@ fn a_terminal_prompts_for_the_password_without_echo() {
 }
 
 #[test]
-fn for_sidecars_init_writes_the_mode_and_names_the_label() {
+fn for_sidecars_init_writes_the_sidecar_mode_and_names_the_injection_label() {
     let slapd = Slapd::start(&Settings::default());
     let init = Init::default();
     let report = init.succeed(&[server(&slapd.ldaps()), options(&["--kubernetes=wiki", "--sidecar"])].concat());

@@ -10,7 +10,7 @@ use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::{ports, process};
 
-/// What every IPv4 host must accept in one segment (RFC 9293 section 3.7.1).
+/// The size in bytes that every IPv4 host must accept in one TCP segment (RFC 9293 section 3.7.1).
 const SMALLEST_SEGMENT: usize = 536;
 
 fn proxy(slapd: &Slapd, server: SocketAddr, fields: &str) -> Proxy {
@@ -22,7 +22,7 @@ fn proxy(slapd: &Slapd, server: SocketAddr, fields: &str) -> Proxy {
 }
 
 #[test]
-fn a_classical_key_exchange_fits_into_one_packet_and_logs_in() {
+fn a_non_post_quantum_key_exchange_fits_into_one_packet_and_logs_in() {
     let slapd = Slapd::shared();
     let first_record = |fields| {
         let firewall = TcpListener::bind(ports::free_address()).unwrap();
@@ -39,7 +39,7 @@ fn a_classical_key_exchange_fits_into_one_packet_and_logs_in() {
 }
 
 #[test]
-fn a_client_gets_the_group_that_it_prefers_without_a_second_hello() {
+fn a_client_gets_its_preferred_key_exchange_group_without_a_second_tls_hello() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let address = proxy.ldaps().socket_address().to_string();

@@ -43,7 +43,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_password_that_is_set_after_a_referral_works_within_the_first_ttl() {
+    fn a_password_that_is_set_after_a_referral_works_within_first_ttl_seconds() {
         let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let accounts =
             [("clear", "new"), ("hashed", HASHED)].map(|(uid, value)| (provider.add_user(uid, "former"), value));
@@ -63,7 +63,7 @@ mod slow {
         }
         for (dn, value) in &accounts {
             wait::until_true("the change", PATIENCE, || replica.values(dn, "userPassword") == [value.as_bytes()]);
-            // Otherwise, the cached failure would last for 15 minutes.
+            // If the proxy ignored the referred change, the cached failure would last for 15 minutes.
             wait::until_true("the new password", PATIENCE, || login(&front, dn, "new") == 0);
             let before = replica.refused_binds(dn);
             assert_eq!([(); 3].map(|()| login(&front, dn, "stale")), [49; 3]);

@@ -1,4 +1,5 @@
-//! What the help desk is told after a bind has gone on without the state of its account.
+//! What the help desk is told after the proxy has handled a bind without its account's state, because reading that
+//! state took too long.
 
 use std::io;
 use std::sync::Arc;
@@ -47,7 +48,7 @@ fn start(front: &Front) -> Proxy {
 #[test]
 fn a_policy_discovery_that_timed_out_during_a_login_does_not_make_explain_fail() {
     let slapd = directory("1800");
-    // The proxy starts one policy discovery itself, and the first login starts the other.
+    // The proxy starts one discovery of the lockout policies by itself, and the first login starts a second one.
     let surveys = Silence::new(2, |request| request.asks_for("ipaDomainLevel"));
     let front = Front::before(slapd.endpoint(), surveys.clone());
     let proxy = start(&front);
@@ -59,7 +60,7 @@ fn a_policy_discovery_that_timed_out_during_a_login_does_not_make_explain_fail()
 }
 
 #[test]
-fn a_late_read_does_not_count_a_prevented_lockout_by_the_policy_of_other_accounts() {
+fn after_an_account_read_times_out_no_prevented_lockout_is_counted_by_another_accounts_policy() {
     let slapd = directory("1800");
     let strict = [
         ("objectClass", "device"),

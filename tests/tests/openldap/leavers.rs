@@ -42,7 +42,8 @@ impl Host {
             .section("cache", &[file("stateFile", "failures"), file("keyFile", key), previous].concat())
     }
 
-    /// Returns whether an attacker who opens the copy with one key can confirm the password of `dn` with another.
+    /// Returns whether an attacker who decrypts the copy of the state file with the key `opening` can confirm the
+    /// password of `dn` with the key `hashing`.
     fn reveals(&self, dn: &str, opening: &[u8; 32], hashing: [u8; 32]) -> bool {
         let [copy] = memory_copies(self.memory.path()).try_into().unwrap();
         let contents = std::fs::read(copy).unwrap();
@@ -59,7 +60,7 @@ fn stop(mut proxy: Proxy) {
 }
 
 #[test]
-fn only_deleting_the_file_removes_a_hash_and_after_a_rotation_it_needs_the_old_key() {
+fn only_deleting_the_state_file_removes_a_password_hash_and_after_a_rotation_it_needs_the_old_key() {
     let host = Host::start();
     let Host { site, old, new, .. } = &host;
     let proxy = guessing::start(&host.with_keys("old", None));
@@ -84,7 +85,7 @@ fn only_deleting_the_file_removes_a_hash_and_after_a_rotation_it_needs_the_old_k
 }
 
 #[test]
-fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
+fn after_a_key_rotation_without_any_login_the_state_file_opens_with_the_new_key() {
     let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let dn = host.site.add_known_account("idle", &proxy.endpoint());
@@ -99,7 +100,7 @@ fn after_a_rotation_without_any_login_the_file_opens_with_the_new_key() {
 }
 
 #[test]
-fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
+fn explain_does_not_claim_to_know_a_correct_password_that_a_key_rotation_has_lost() {
     let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let front = proxy.endpoint();
@@ -115,7 +116,7 @@ fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
     let proxy = guessing::start(&host.with_keys("new", None));
     let front = proxy.endpoint();
     assert_eq!(good(&proxy), [false, true], "after a restart");
-    // At four of five failures, only a known-good password is forwarded.
+    // With four of five failures counted, soft lockout forwards only a password that it knows to be correct.
     for dn in [&away, &present] {
         assert_eq!(login_from(ATTACKER, &front, dn, "a guess at the proxy"), 49);
         guessing::guess(&host.site.slapd.endpoint(), dn, 0..3);
@@ -124,7 +125,7 @@ fn explain_does_not_report_a_password_as_known_good_after_a_rotation_lost_it() {
     assert_eq!(["away", "present"].map(promises), [false, true]);
     assert_eq!([&away, &present].map(|dn| login_from(USER, &front, dn, RIGHT)), [49, 0]);
 
-    // A spelling that `explain` cannot derive from the entry.
+    // A spelling of the DN that `explain` cannot derive from the entry.
     let other = host.site.add_account("other").replace("uid=", "userid=");
     assert_eq!(login_from(USER, &front, &other, RIGHT), 0);
     assert_eq!(ask(&proxy, "other").1["knownGood"], true);

@@ -23,7 +23,7 @@ fn cost(slapd: &Slapd, proxy: &Proxy, dn: &str, password: &str) -> (usize, usize
 }
 
 #[test]
-fn with_account_state_tracking_every_password_costs_the_same_requests() {
+fn with_account_state_tracking_every_password_causes_the_same_directory_requests() {
     let site = Site::start(&Settings::default());
     for (user, configuration) in [("tracked", tracking(&site)), ("soft", site.soft_lockout(""))] {
         let proxy = guessing::start(&configuration);
@@ -78,13 +78,14 @@ fn with_the_cache_alone_repeating_the_guesses_does_not_reveal_the_correct_passwo
 }
 
 #[test]
-fn the_first_rejection_costs_the_same_requests_for_a_name_without_an_account() {
+fn the_first_rejection_causes_the_same_directory_requests_for_a_name_without_an_account() {
     let site = Site::start(&Settings::default());
     for (user, configuration) in [("tracked", tracking(&site)), ("soft", site.soft_lockout(""))] {
         let proxy = guessing::start(&configuration);
         let known = site.add_known_account(user, &proxy.endpoint());
         let unseen = site.add_account(&format!("{user}-unseen"));
-        // The proxy's first failure also checks its access to the failure count.
+        // Cause one failure first. On the first failure that it sees, the proxy makes an extra request to check that it
+        // can read failure counts.
         cost(&site.slapd, &proxy, &site.add_account(&format!("{user}-first")), "guess");
         let names = [known, unseen, Slapd::dn(&format!("{user}-missing"))];
         assert_eq!(names.map(|dn| cost(&site.slapd, &proxy, &dn, "guess")), [(2, 1); 3], "{user}");

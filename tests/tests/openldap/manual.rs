@@ -59,7 +59,8 @@ impl Site {
         command
     }
 
-    /// Returns the output with the addresses of the page, and with its columns kept.
+    /// Returns a command's output with the test's addresses replaced by those in the manual, and with the columns still
+    /// aligned.
     fn output_of(&self, arguments: &str) -> String {
         let output = process::run(&mut self.bindproxy(arguments));
         let output = output.replace(&self.directory.to_string(), "127.0.0.1:10389");
@@ -73,7 +74,7 @@ impl Site {
 }
 
 #[test]
-fn the_page_of_the_commands_shows_their_real_output() {
+fn the_manuals_page_on_commands_shows_their_real_output() {
     packages::require(&["/usr/sbin/slapd"]);
     let page = std::fs::read_to_string(repository().join(PAGE)).expect("the page");
     let real = with_real_output(&page);
@@ -104,7 +105,7 @@ fn with_real_output(page: &str) -> String {
     let mut openldap = Process::start("docs/try/openldap.sh", &mut script, &site.files.join("openldap.log"));
     openldap.wait_until("listening", PATIENCE, || TcpStream::connect(site.directory).is_ok());
 
-    // `report` has a row for each day.
+    // `report` has a row for each day, so the scenario must not run across midnight.
     let is_before_midnight = || process::run(Command::new("date").args(["--utc", "+%H:%M"])).trim() == "23:59";
     wait::until_true("the next day", Duration::from_secs(60) + PATIENCE, || !is_before_midnight());
 
@@ -115,7 +116,7 @@ fn with_real_output(page: &str) -> String {
     });
     let front = Endpoint::tcp(site.listener);
     assert_eq!(login(&front, ALICE, "old-password"), 49);
-    // After the first event, all other failures go into the event that is written at shutdown.
+    // After the first audit event, all other failures go into the event that is written at shutdown.
     wait::until_true("the first audit event", PATIENCE, || !site.events().is_empty());
     (0..9).for_each(|_| assert_eq!(login(&front, ALICE, "old-password"), 49));
     assert_eq!(login(&front, ALICE, "correct-horse"), 0);

@@ -23,7 +23,7 @@ use bindproxy_tests::{crowd, ports, reading};
 use crate::reload_command::{command, expect_to_wait};
 
 pub(crate) const OFTEN: &str = "healthCheck: {intervalSeconds: 1, successThreshold: 1}";
-/// Long enough for a health check and two sweeps.
+/// Long enough for a health check and two of the proxy's periodic passes over its connections.
 const NOTICED: Duration = Duration::from_secs(4);
 
 pub(crate) fn with_alice(settings: &Settings) -> Slapd {
@@ -88,7 +88,7 @@ fn after_sighup_a_client_finishes_paging_and_leaves_a_removed_server_even_if_no_
 }
 
 #[test]
-fn a_request_to_a_frozen_removed_server_ends() {
+fn a_request_to_a_frozen_server_ends_after_that_server_is_removed_from_the_configuration() {
     let old = with_alice(&Settings::default());
     let new = with_alice(&Settings::default());
     let proxy = Configuration::in_front_of(&old.endpoint()).start();
@@ -101,7 +101,7 @@ fn a_request_to_a_frozen_removed_server_ends() {
 }
 
 #[test]
-fn clients_on_shared_connections_also_leave_a_removed_server() {
+fn clients_on_shared_connections_leave_a_removed_server() {
     let old = with_alice(&Settings::default());
     let new = with_alice(&Settings::default());
     let policy = format!("{OFTEN}, sharing: {{mode: SameCredentials, afterMilliseconds: 0}}");
@@ -117,7 +117,7 @@ fn clients_on_shared_connections_also_leave_a_removed_server() {
 }
 
 #[test]
-fn a_new_name_or_weight_disconnects_no_client_but_a_change_to_tls_does() {
+fn a_new_upstream_name_or_weight_disconnects_no_client_but_a_change_to_tls_does() {
     let slapd = with_alice(&Settings::default());
     let named = |name, server: &Endpoint, more| {
         Configuration::default().upstream(name, server, more).section("upstreamPolicy", OFTEN)
@@ -157,7 +157,7 @@ fn removing_a_ca_disconnects_only_the_clients_whose_server_it_signed() {
 }
 
 #[test]
-fn a_change_to_a_server_that_can_authenticate_no_user_stays_pending() {
+fn switching_to_a_server_that_can_authenticate_no_user_stays_pending() {
     let mut old = with_alice(&Settings::default());
     let empty = Slapd::start(&Settings { is_empty: true, ..Settings::default() });
     let mut other = Slapd::start(&Settings::default());
@@ -184,7 +184,7 @@ fn a_change_to_a_server_that_can_authenticate_no_user_stays_pending() {
 }
 
 #[test]
-fn an_unreplicated_copy_is_a_valid_destination() {
+fn the_proxy_can_be_switched_to_an_unreplicated_copy_of_the_directory() {
     let provider = with_alice(&Settings { provides_sync: true, ..Settings::default() });
     let copy = with_alice(&Settings::default());
     let proxy = in_front_of(&provider.endpoint()).start();
@@ -194,7 +194,7 @@ fn an_unreplicated_copy_is_a_valid_destination() {
 }
 
 #[test]
-fn the_failures_of_a_removed_server_are_cleared_only_if_it_never_authenticated_a_user() {
+fn the_cached_failures_from_a_removed_server_are_cleared_only_if_it_never_authenticated_a_user() {
     let real = with_alice(&Settings::default());
     let without_alice = Slapd::start(&Settings::default());
     let staging = Slapd::start(&Settings::default());
@@ -202,7 +202,7 @@ fn the_failures_of_a_removed_server_are_cleared_only_if_it_never_authenticated_a
     for mistake in [&without_alice, &staging] {
         let proxy = in_front_of(&mistake.endpoint()).start();
         assert_eq!(login(&proxy.endpoint(), &alice(), "right"), INVALID_CREDENTIALS);
-        // Several health checks have found the server complete by then.
+        // After this wait, several health checks have found no sign that the server lacks entries.
         std::thread::sleep(NOTICED);
         apply(&proxy, &in_front_of(&real.endpoint()));
         drop(logged_in(&proxy));
@@ -281,7 +281,7 @@ fn a_service_account_password_that_arrives_before_the_server_change_gets_one_mor
 }
 
 #[test]
-fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old_server() {
+fn a_bind_that_fails_during_a_server_change_does_not_send_the_new_service_password_to_the_old_server() {
     let mut site = Move::start();
     let typo = Hold::new(|request| request.login().is_some_and(|(_, password)| password == "typo"));
     let front = Front::before(site.old.endpoint(), typo.clone());
@@ -305,7 +305,7 @@ fn a_bind_that_fails_during_the_change_does_not_send_the_new_password_to_the_old
 }
 
 #[test]
-fn members_that_move_one_at_a_time_try_the_old_password_once_and_keep_reading_accounts() {
+fn members_that_switch_servers_one_at_a_time_try_the_old_password_once_and_keep_reading_accounts() {
     let Move { old, new, files, .. } = Move::start();
     let cluster = Cluster::new(files.path(), "corp", 3);
     let configuration =
@@ -333,7 +333,7 @@ fn members_that_move_one_at_a_time_try_the_old_password_once_and_keep_reading_ac
 }
 
 #[test]
-fn sighup_with_a_rejected_file_does_not_load_the_new_ca() {
+fn sighup_with_a_rejected_configuration_file_does_not_load_the_new_ca() {
     let slapd = with_alice(&Settings::default());
     let files = Scratch::new("ca");
     let ca_file = files.write("directory-ca.crt", fs::read(&slapd.authority().ca_file).unwrap());
@@ -346,7 +346,7 @@ fn sighup_with_a_rejected_file_does_not_load_the_new_ca() {
 }
 
 #[test]
-fn the_system_trust_store_is_watched_like_a_named_file() {
+fn the_system_trust_store_is_watched_for_changes_like_a_configured_ca_file() {
     let mut slapd = with_alice(&Settings::default());
     let files = Scratch::new("store");
     let old_root = fs::read_to_string(&slapd.authority().ca_file).unwrap();
@@ -399,7 +399,7 @@ fn a_proxy_does_not_take_over_the_reload_socket_of_another_proxy() {
 }
 
 #[test]
-fn status_marks_a_member_that_discovery_does_not_list() {
+fn status_points_out_a_member_that_cluster_discovery_does_not_list() {
     let files = Scratch::new("cluster");
     let cluster = Cluster::new(files.path(), "corp", 2);
     let configuration = in_front_of(&Slapd::shared().endpoint());
@@ -434,7 +434,7 @@ fn is_throttled(proxy: &Proxy) -> bool {
 }
 
 #[test]
-fn systemd_gets_the_cause_instead_of_readiness_while_only_other_members_reach_the_directory() {
+fn a_member_that_alone_cannot_reach_the_directory_tells_systemd_why_instead_of_becoming_ready() {
     let mut slapd = with_alice(&Settings::default());
     let files = Scratch::new("cluster");
     let cluster = Cluster::new(files.path(), "corp", 2);
@@ -461,7 +461,7 @@ fn systemd_gets_the_cause_instead_of_readiness_while_only_other_members_reach_th
 }
 
 #[test]
-fn a_member_that_starts_early_in_an_outage_becomes_ready_when_the_others_report_it() {
+fn a_member_that_starts_early_in_an_outage_becomes_ready_once_the_others_report_the_outage() {
     let mut slapd = with_alice(&Settings::default());
     let files = Scratch::new("cluster");
     let cluster = Cluster::new(files.path(), "corp", 2);

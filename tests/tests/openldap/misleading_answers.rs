@@ -21,7 +21,7 @@ fn get(proxy: &Proxy, route: &str) -> Value {
 }
 
 #[test]
-fn every_member_lists_a_block_and_shows_that_the_guesses_continue() {
+fn every_member_lists_a_blocked_source_and_shows_that_the_guesses_continue() {
     let slapd = directory("1800");
     let files = Scratch::new("stops");
     let [attacked, other] = two_members(&protecting(&slapd, ""), &files);
@@ -47,7 +47,7 @@ fn every_member_lists_a_block_and_shows_that_the_guesses_continue() {
     assert!(get(&other, "locked")["stopped"].is_null());
 }
 
-/// Returns the HTTP status.
+/// Signs in to the status page, and returns the HTTP status.
 fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
     let curl = |arguments: &[&str]| {
         let mut curl = Command::new("curl");

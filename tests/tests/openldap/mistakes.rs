@@ -151,7 +151,7 @@ mod slow {
             }
         }
 
-        // The server's certificate is renewed, and then the file.
+        // Renew the server's certificate first, and then the file with the pinned certificate.
         let renewed = |file: &Path| format!("pinnedCertificateFile: {}", file.display());
         let file = folder.join("pinned.pem");
         with_certificate(&mut slapd, SELF_SIGNED);

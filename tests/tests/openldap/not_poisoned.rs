@@ -47,7 +47,8 @@ fn the_rejection_of_an_expired_password_is_not_cached() {
     });
 }
 
-/// FreeIPA sends the Netscape control for an incorrect password, also without a diagnostic message.
+/// FreeIPA sends the Netscape password-expired control even for an incorrect password, and even without a diagnostic
+/// message.
 #[test]
 fn the_rejection_of_an_expired_password_with_the_netscape_control_is_not_cached() {
     let slapd = Slapd::start(&Settings { sends_netscape_controls: true, ..Settings::default() });
@@ -63,10 +64,10 @@ fn the_rejection_of_an_expired_password_with_the_netscape_control_is_not_cached(
     }
 }
 
-/// This directory gives the same answer for a lockout as for an incorrect password. After the unlock, the name's last
-/// known-good password is rejected for at most `firstTTLSeconds`.
+/// This directory gives the same answer for a lockout as for an incorrect password. After the unlock, the proxy rejects
+/// the password that last worked for at most `firstTTLSeconds`.
 #[test]
-fn after_an_unreported_lockout_an_unlock_at_the_server_works_within_the_first_ttl() {
+fn after_a_lockout_that_looks_like_a_wrong_password_a_direct_unlock_works_within_first_ttl_seconds() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let dn = slapd.add_user("locked-silently", "right");
@@ -78,9 +79,9 @@ fn after_an_unreported_lockout_an_unlock_at_the_server_works_within_the_first_tt
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// An unlock that passes through the proxy is seen.
+/// The proxy notices an unlock request that passes through it.
 #[test]
-fn after_an_unreported_lockout_an_unlock_through_the_proxy_works_at_once() {
+fn after_a_lockout_that_looks_like_a_wrong_password_an_unlock_through_the_proxy_works_at_once() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("unlocked-through", "right");
@@ -120,7 +121,7 @@ fn an_empty_password_costs_no_failure() {
 }
 
 #[test]
-fn reject_unauthenticated_keeps_an_empty_password_from_the_directory() {
+fn the_reject_unauthenticated_option_keeps_an_empty_password_from_the_directory() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "rejectUnauthenticated: true").start();
     let dn = slapd.add_user("empty-refused", "right");
@@ -150,7 +151,8 @@ fn the_rejection_of_an_unknown_critical_control_is_not_cached() {
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("critical", "right");
     assert_eq!(login(&proxy.endpoint(), &dn, "wrong"), 49);
-    // slapd refuses the control before it logs the bind, and logs the refusal after it was sent.
+    // Count result lines rather than binds. slapd rejects the control before it logs the bind, and it logs the result
+    // only after sending it.
     let refusals = || slapd.logged("RESULT tag=97 err=12");
     let before = refusals();
     for (attempt, password) in ["wrong", "right", "wrong", "right"].into_iter().enumerate() {
@@ -233,7 +235,7 @@ fn sasl_external_never_gives_a_client_the_proxys_identity() {
 }
 
 /// The proxy requests the password policy control to get more information. A client that did not request it gets no
-/// control, in forwarded and cached answers alike. A client that did gets the directory's own.
+/// control, in forwarded and cached answers alike. A client that did gets the directory's own control.
 #[test]
 fn only_clients_that_requested_the_password_policy_response_get_it() {
     let slapd = Slapd::shared();

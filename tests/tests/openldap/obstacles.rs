@@ -3,7 +3,7 @@
 use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, reset, set};
 
 const LONG_AGO: &str = "20200101000000Z";
-/// OpenLDAP has one answer for a lock and for the times in which an account may not be used.
+/// OpenLDAP gives the same answer for a locked account as for one that may not be used at the current time.
 const LOCKED: [&str; 2] = ["because the account was locked", "unlock"];
 
 #[test]

@@ -70,7 +70,7 @@ mod slow {
     /// Needs root, to become another user.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn without_a_token_or_a_login_only_root_and_the_proxys_own_user_get_in() {
+    fn without_a_token_or_a_login_only_root_and_the_proxys_own_unix_user_get_access() {
         let page = ports::free_address();
         let proxy = Configuration::in_front_of(&Slapd::shared().endpoint())
             .section("statusPage", &format!("address: '{page}'"))

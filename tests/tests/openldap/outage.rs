@@ -1,4 +1,4 @@
-//! A real directory that hangs, and TLS that cannot be trusted.
+//! A real directory that hangs, and directory certificates that cannot be trusted.
 
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
@@ -10,7 +10,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 
 const HASTY: &str = "connectTimeoutSeconds: 1, requestTimeoutSeconds: 1";
 
-/// The process is frozen with its sockets open: the kernel accepts connections, but nothing is answered.
+/// The slapd process is frozen with its sockets open: the kernel accepts connections, but nothing is answered.
 #[test]
 fn a_frozen_directory_locks_no_account() {
     let slapd = Slapd::start(&Settings::default());
@@ -29,7 +29,7 @@ fn a_frozen_directory_locks_no_account() {
     wait::until_true("the directory to be used again", PATIENCE, || {
         try_login(&proxy.endpoint(), &dn, "right") == Some(0)
     });
-    // The binds that were written while slapd was frozen are evaluated now, once each.
+    // slapd now evaluates the binds that were sent while it was frozen, once each.
     let written = |password: &str| login(&proxy.endpoint(), &dn, password);
     assert_eq!(written("stale"), 49);
     assert!(slapd.failures(&dn) <= 1, "{} failures", slapd.failures(&dn));
@@ -59,7 +59,7 @@ fn no_password_is_sent_to_a_server_with_an_untrusted_certificate() {
     assert_eq!(slapd.binds(&dn), 0, "no password was sent");
 }
 
-/// The proxy shows a certificate of its own where the directory asks for one.
+/// The proxy presents its own client certificate if the directory asks for one.
 #[test]
 fn a_directory_that_demands_a_client_certificate_works_only_with_one() {
     let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });

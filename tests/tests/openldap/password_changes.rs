@@ -10,8 +10,8 @@ use bindproxy_tests::{ber, crowd};
 use super::every_directory::setting;
 use super::every_directory::stale_password::too_early;
 
-/// A failure of the last known-good password clears the name's other entries at most once per `ttlSeconds`. A password
-/// that becomes correct again sooner is rejected for no longer than `firstTTLSeconds`.
+/// When the password that last worked fails, the proxy clears the name's other cached failures, but at most once per
+/// `ttlSeconds`. A password that becomes correct again sooner is rejected for no longer than `firstTTLSeconds`.
 #[test]
 fn a_password_changed_back_and_forth_at_the_server_is_accepted_each_time() {
     let slapd = Slapd::shared();
@@ -41,7 +41,7 @@ fn a_reset_under_another_spelling_of_the_dn_works_at_once() {
     assert_eq!(login(&front, &dn, "new-password"), 0);
 }
 
-/// A change that the directory refused changes nothing: the stale password stays in the cache.
+/// A password change that the directory refused has no effect, so the stale password stays in the cache.
 #[test]
 fn a_rejected_password_change_clears_no_cached_failure() {
     let (slapd, proxy) = setting();

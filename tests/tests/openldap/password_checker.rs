@@ -39,7 +39,7 @@ fn suspect(proxy: &Proxy) -> bool {
     proxy.metric(SUSPECT, &[("upstream", "directory")]) == 1.0
 }
 
-/// A site with six users, and a service whose password slapd stores itself.
+/// Sets up six users whose passwords saslauthd checks, and a service whose password slapd stores itself.
 #[test]
 fn no_user_is_rejected_after_an_outage_of_the_password_backend() {
     let (slapd, proxy, users) = fixture(6);
@@ -51,7 +51,7 @@ fn no_user_is_rejected_after_an_outage_of_the_password_backend() {
     assert_eq!(login(&front, &users[0], "next"), 49);
     let asked = |dn: &String| slapd.binds(dn);
     let before: Vec<usize> = users.iter().map(asked).collect();
-    // Each password is refused by the directory twice, so that it is remembered for a quarter of an hour.
+    // Let the directory reject each password twice, so that the proxy caches the failure for 15 minutes.
     wait::until_true("two refusals each", Duration::from_secs(30), || {
         assert_eq!(login(&front, ADMIN, ADMIN_PASSWORD), 0);
         assert!(users.iter().all(|dn| login(&front, dn, "right") == 49));

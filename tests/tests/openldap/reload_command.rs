@@ -10,7 +10,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::{process, scrape};
 
-/// Returns the exit status and the output of a command that gets the proxy's file.
+/// Returns the exit status and the output of a command that is given the proxy's configuration file.
 pub(crate) fn command(proxy: &Proxy, arguments: &[&str]) -> (i32, String) {
     let (status, output) = process::outcome(Command::new(binary()).args(arguments).arg("--config").arg(proxy.file()));
     (status.code().unwrap(), output)
@@ -23,7 +23,7 @@ pub(crate) fn expect_to_wait(proxy: &Proxy, told: &str) {
 }
 
 #[test]
-fn reload_prints_the_verdict_and_fails_unless_the_change_is_active() {
+fn reload_prints_its_outcome_and_fails_unless_the_change_is_active() {
     let usual = Configuration::in_front_of(&Slapd::shared().endpoint());
     let proxy = usual.start();
     let before = proxy.configuration_hash();

@@ -41,7 +41,8 @@ fn a_new_password_is_accepted_soon_after_the_replica_has_it() {
     }
 }
 
-/// A password that stays incorrect costs one extra attempt, but no third.
+/// The proxy retries a failed password once, in case of replication lag. So a password that stays incorrect reaches the
+/// directory twice, but no third time.
 #[test]
 fn an_incorrect_password_reaches_the_directory_exactly_twice() {
     let one = Slapd::start(&Settings::default());
@@ -68,7 +69,8 @@ fn an_incorrect_password_reaches_the_directory_exactly_twice() {
 mod slow {
     use super::*;
 
-    /// The proxy refuses the new password because it came too early, but only until the replica has it.
+    /// The new password was tried before the replica had it, so the proxy rejects it, but only until the replica has
+    /// it.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn with_account_state_a_new_password_is_accepted_as_soon_as_the_replica_has_it() {
@@ -85,7 +87,7 @@ mod slow {
         sleep(Duration::from_secs(2));
         let changed = |server: &Slapd| server.admin().values(&dn, "pwdChangedTime");
         for password in ["second", "third", "fourth"] {
-            // The times are in whole seconds.
+            // The directory's timestamps are in whole seconds.
             sleep(Duration::from_secs(1));
             provider.modify(&dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])]);
             let mut refused = 0;

@@ -8,7 +8,7 @@ use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings};
 use bindproxy_tests::{process, reading};
 
 #[test]
-fn the_advised_command_resets_the_count_and_lets_the_user_in() {
+fn the_command_that_explain_advises_resets_the_failure_count_and_lets_the_user_in() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let dn = site.add_account("alice");

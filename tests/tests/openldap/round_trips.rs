@@ -11,7 +11,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-/// Longer than `checkSeconds`, and than any connection may be idle without being probed.
+/// Longer than `checkSeconds`, and longer than any directory connection may be idle before the proxy probes it.
 const REST: Duration = Duration::from_millis(2_200);
 
 fn slapd() -> Slapd {
@@ -21,7 +21,8 @@ fn slapd() -> Slapd {
 fn slapd_with_service_account(settings: &Settings, stored_password: &str) -> Slapd {
     let slapd = Slapd::start(settings);
     slapd.add_user("reader", stored_password);
-    // OpenLDAP shows that password changes and failures are readable only after there has been one.
+    // In OpenLDAP, the proxy can tell that password changes and failures are readable only after one of each has
+    // happened.
     let changed = slapd.add_user("changed", "former");
     slapd.modify(&changed, &[(Change::Replace, "userPassword", &[b"present"])]);
     assert_eq!(login(&slapd.endpoint(), &changed, "former"), 49);
@@ -63,7 +64,8 @@ fn each_kind_of_login_sends_only_the_expected_operations() {
         (&defaults, "a", [&["BIND a"], &["BIND a"], &["BIND a"], &[]]),
         (&protected.proxy, "b", [&first, &["BIND b"], &typing_error, &["SRCH b"]]),
     ];
-    // All are added first, because a failure just after a change is remembered only briefly, and without reads.
+    // Add all accounts first. A failure just after a password change is cached only briefly, and without reading the
+    // account.
     for (proxy, dn, expected) in cases.map(|(proxy, user, expected)| (proxy, slapd.add_user(user, "right"), expected)) {
         let logins = [
             ("first", "right", 0),
@@ -105,8 +107,8 @@ mod slow {
 
     /// Returns the results of logins that may each make only the given number of round trips.
     ///
-    /// The proxy is frozen until all are sent. So each takes a connection that was idle before, and none on which the
-    /// proxy has spent some of the round trips in the background.
+    /// The proxy is frozen until all logins are sent. So each login takes a directory connection that was idle before,
+    /// rather than one for which the proxy has already made some of the round trips in the background.
     fn at_once<const N: usize>(
         proxy: &Proxy,
         network: &Forwarder,
@@ -212,13 +214,13 @@ mod slow {
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
         let (front, dn) = (reading.proxy.endpoint(), slapd.add_user("far", "right"));
-        // A password that has just been set would wait, so all accounts are made first.
+        // The proxy delays a login with a password that has just been set, so create all accounts first.
         let [first, other, stale] = ["first-of-all", "other", "stale"].map(|user| slapd.add_user(user, "right"));
         let warm: Vec<_> = (0..6).map(|round| slapd.add_user(&format!("warm-{round}"), "right")).collect();
         let mut staying = front.connect();
         checks(&slapd, 2);
-        // The pooled connections have been idle for longer than the health check's. This login shows the proxy that
-        // they survive.
+        // The pooled connections have been idle for longer than the health check's connection. This login shows the
+        // proxy that connections survive being idle for that long.
         assert_eq!(staying.bind(&first, "right"), 0);
         assert_eq!(network.within(3, || login(&front, &dn, "right")), 0, "a first login, perhaps with a probe");
         for name in &warm {
@@ -243,13 +245,14 @@ mod slow {
         let network = Forwarder::start(slapd.endpoint().socket_address());
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()).keep_read_limit());
         let proxy = &reading.proxy;
-        // Together with policy discovery, these show the proxy that the logins are slow.
+        // Together with policy discovery, these two logins show the proxy that logins of the service account are slow.
         for dn in [&first, &second] {
             assert_eq!(login(&proxy.endpoint(), dn, "right"), 0);
         }
         for (dn, password, code) in [(&new, "right", 0), (&mistyping, "wrong", 49)] {
             wait_for_idle_pool(proxy);
-            // A probe of the idle connection, the read, and the bind.
+            // After this pause, a login needs three round trips: a probe of the idle connection, the account read, and
+            // the bind.
             sleep(REST);
             assert_eq!(at_once(proxy, &network, 3, [(dn, password)]), [code], "{password}");
         }
@@ -287,7 +290,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn many_idle_workers_share_their_spare_connections_and_try_a_changed_password_once() {
+    fn many_idle_workers_share_their_spare_connections_and_try_a_changed_service_account_password_once() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let configuration = Configuration::in_front_of(&network.endpoint()).section("softLockout", "");
@@ -295,7 +298,8 @@ mod slow {
         let reading = Reading::configured(configuration.argument("--workers=64"), &service_account, "reader-password");
         let idle = || reading.proxy.metric("bindproxy_upstream_connections", &[("state", "idle")]);
         wait::until_true("the spare connections", 2 * PATIENCE, || idle() >= 32.0);
-        // Within a second of a success, the logins could go without the lease.
+        // Wait first. Within a second of a successful login, the service account's logins could run concurrently
+        // instead of one at a time.
         checks(&slapd, 2);
         assert_eq!(idle(), 32.0);
 
@@ -313,7 +317,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guesses_that_are_answered_before_they_are_counted_lock_no_account() {
+    fn guesses_that_are_answered_before_the_proxy_has_counted_them_lock_no_account() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
@@ -331,11 +335,12 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn an_old_password_fails_once_under_two_names_although_its_login_read_no_account() {
+    fn an_old_password_fails_once_under_two_names_although_the_account_was_unreadable_at_its_login() {
         let service_account = Slapd::dn("reader");
         let hidden = format!("to filter=(description=hidden) by dn.exact={service_account} none by * break");
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
-        // The read after the failure needs a login, so that the second name has time to overtake it.
+        // With a slow hash, the account read after the failure has to wait for the service account's login. That gives
+        // the bind under the second name time to overtake the read.
         let slapd = slapd_with_service_account(&settings, SLOW_HASH);
         let dn = slapd.add_user_with("unread", "old", &[("description", "hidden")]);
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);

@@ -58,7 +58,7 @@ fn sasl_sessions_and_users_who_must_change_their_password_are_not_served_from_th
 }
 
 #[test]
-fn a_hidden_root_dse_does_not_hide_who_must_change_the_password() {
+fn users_who_must_change_their_password_are_still_recognized_when_the_root_dse_is_hidden() {
     for global in [
         "access to dn.base=\"\" by users read",
         "access to attrs=supportedControl by users read\naccess to * by * read",
@@ -115,7 +115,7 @@ fn the_commit_of_a_transaction_invalidates_cached_answers() {
 }
 
 #[test]
-fn a_write_under_a_security_layer_is_seen_unless_such_clients_are_configured_as_read_only() {
+fn a_write_under_a_sasl_security_layer_invalidates_the_cache_unless_such_clients_are_set_read_only() {
     let slapd = Slapd::shared();
     for (name, setting, members) in [("cache-sealed", "", 2), ("cache-reading", "sealedClients: OnlyRead,", 1)] {
         let (group, proxy) = (Group::add(slapd, name), caching(slapd, &format!("{setting} {}", rules(""))));
@@ -164,7 +164,8 @@ fn only_searches_that_match_a_rule_are_cached_and_explain_says_which() {
     assert_eq!(cost_of_two(&mut reader), 2);
 }
 
-/// Otherwise, any client could control the answers that all other clients with the same identity get.
+/// If answers could be cached for the wrong search, any client could control the answers that all other clients with
+/// the same identity get.
 #[test]
 fn two_searches_with_one_message_id_do_not_poison_the_cache() {
     let slapd = Slapd::shared();

@@ -15,7 +15,8 @@ use bindproxy_tests::{process, wait};
 
 use crate::search_cache::{EVERYTHING, caching};
 
-/// No later traffic could overwrite the hashes in memory, and all connections stay open.
+/// The test ensures that no later traffic could overwrite password hashes in memory, and that all connections stay
+/// open.
 #[test]
 fn no_password_and_no_hash_stays_in_memory() {
     const HASH: &str = "{SSHA}a-hash-that-must-not-stay";
@@ -75,7 +76,7 @@ fn writable_memory(proxy: &Proxy) -> Vec<u8> {
 mod slow {
     use super::*;
 
-    /// `BINDPROXY_TESTS_FILTERS=1000000` is the full size, with 64 MB.
+    /// Set `BINDPROXY_TESTS_FILTERS=1000000` to run this test at full size, with a 64 MB cache.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_flood_of_filters_neither_exceeds_the_memory_limit_nor_evicts_a_lookup_in_use() {

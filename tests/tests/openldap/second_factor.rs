@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 
 struct Gateway {
     endpoint: Endpoint,
-    /// The names whose phone was asked.
+    /// The users whose phones the gateway has prompted for a second factor.
     asked: Arc<Mutex<Vec<String>>>,
 }
 
@@ -161,7 +161,7 @@ fn after_an_ldapv2_or_failed_sasl_bind_a_client_searches_anonymously_as_without_
         vec![request::bind_version(2, &dn, "wrong")],
         vec![request::bind_sasl("UNKNOWN", None)],
         vec![request::bind_version(2, &dn, "right"), request::bind("", "")],
-        // The cache answers the second bind, so the directory still has the user's login.
+        // The proxy answers the second bind from its cache, so the directory connection is still logged in as the user.
         vec![request::bind_version(2, &dn, "right"), request::bind_version(2, &dn, "wrong")],
     ];
     for (number, binds) in stories.iter().enumerate() {

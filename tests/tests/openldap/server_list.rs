@@ -108,7 +108,7 @@ fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
 }
 
 #[test]
-fn a_pending_change_costs_the_cluster_one_failure_of_the_service_account() {
+fn a_pending_server_change_costs_the_whole_cluster_one_failed_bind_of_the_service_account() {
     let files = saved("old password");
     let old = with_service_account(&Settings::default(), "old password");
     let new = with_service_account(&closed(), "new password");
@@ -135,7 +135,7 @@ fn a_pending_change_costs_the_cluster_one_failure_of_the_service_account() {
 }
 
 #[test]
-fn edits_do_not_retry_a_rejected_service_account_password() {
+fn edits_of_the_server_list_do_not_retry_a_rejected_service_account_password() {
     let files = saved("incorrect");
     let servers = [(); 3].map(|()| with_service_account(&Settings::default(), "secret"));
     let [first, second, third] = servers.each_ref();
@@ -171,7 +171,7 @@ fn replacing_an_address_with_its_hostname_disconnects_no_client() {
 }
 
 #[test]
-fn health_checks_do_not_use_up_the_service_accounts_attempt_at_an_unknown_empty_server() {
+fn health_checks_do_not_use_up_the_service_accounts_one_login_attempt_at_a_new_and_empty_server() {
     let global = "access to * by users read by * auth";
     let mut slapd = Slapd::start(&Settings { is_empty: true, global, ..closed() });
     let (proxy, files) = (listing(&[&slapd]).start(), saved("right"));

@@ -71,7 +71,7 @@ fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected()
 }
 
 #[test]
-fn an_incorrect_password_fails_twice_at_any_number_of_servers_that_share_a_failure_count() {
+fn an_incorrect_service_account_password_fails_twice_at_any_number_of_servers_that_share_a_count() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     for settings in [Settings::default(), closed] {
         let slapd = Slapd::start(&settings);
@@ -125,7 +125,7 @@ fn logins_of_the_service_account_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn a_password_that_was_changed_while_idle_fails_once_in_a_burst_of_logins() {
+fn a_service_account_password_that_was_changed_while_idle_fails_once_in_a_burst_of_logins() {
     let slapd = with_service_account(PASSWORD);
     let (service_account, reading) = (Slapd::dn("reader"), reading(&[(slapd.endpoint(), 0)], PASSWORD));
     let names: Vec<String> = (0..20).map(|number| slapd.add_user(&format!("u{number}"), "right")).collect();

@@ -12,7 +12,7 @@ use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 /// RFC 4511 section 4.2.1: a failed bind leaves the connection anonymous. If the proxy simply answered from its cache,
 /// the upstream connection would keep its previous identity.
 #[test]
-fn a_locally_answered_failure_makes_the_connection_anonymous() {
+fn a_bind_rejected_by_the_proxy_makes_the_connection_anonymous() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("identity", "right");
@@ -44,7 +44,8 @@ fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
     }
 }
 
-/// A login is the first request on its connection, which may then still have the identity of the proxy's certificate.
+/// If a failed login is the first request on a directory connection, that connection may still have the identity of the
+/// proxy's client certificate.
 #[test]
 fn with_a_proxy_certificate_an_anonymous_bind_follows_a_failed_login_before_reuse() {
     let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });

@@ -1,4 +1,5 @@
-//! Shadow mode forwards every bind, and tells what the cache would have done. The directory's own counter is the oracle.
+//! Shadow mode forwards every bind, and tells what the cache would have done. The tests check the directory's own
+//! failure count.
 
 use std::process::Command;
 
@@ -33,13 +34,13 @@ fn counted(proxy: &Proxy, would: &str, result: &str) -> f64 {
 }
 
 #[test]
-fn an_old_password_reaches_the_directory_each_time() {
+fn in_shadow_mode_an_old_password_reaches_the_directory_each_time() {
     let slapd = patient_directory();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "mode: Shadow").start();
     let front = proxy.endpoint();
     let dn = slapd.add_user("in-shadow", "right");
     assert_eq!(login(&front, &dn, "right"), 0);
-    // One after the other, because slapd loses some of the failures that it counts at the same time.
+    // Send the binds one after the other, because slapd fails to count some concurrent failures.
     (0..20).for_each(|_| assert_eq!(login(&front, &dn, "old"), 49));
     assert_eq!(slapd.failures(&dn), 20);
     assert_eq!([counted(&proxy, "refuse", "invalid_credentials"), counted(&proxy, "refuse", "success")], [19.0, 0.0]);
@@ -95,7 +96,7 @@ fn prevented_lockouts_are_counted() {
 
 /// The clients of one listener are in shadow mode, while those of the other are protected.
 #[test]
-fn a_listener_has_a_mode_of_its_own() {
+fn each_listener_can_have_its_own_cache_mode() {
     let slapd = patient_directory();
     let address = bindproxy_tests::ports::free_address();
     let proxy = Configuration::in_front_of(&slapd.endpoint())

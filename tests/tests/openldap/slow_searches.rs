@@ -62,7 +62,8 @@ fn a_search_that_times_out_is_not_reported_as_an_unknown_name() {
     assert!(!said.contains("No account has the name"), "{said}");
 }
 
-/// Only `objectClass` and whole values of `uid` are indexed, so slapd finds a login, but no part of one and no lock.
+/// Only `objectClass` and whole values of `uid` are indexed, so slapd can find a complete login name, but neither a
+/// partial one nor locked accounts.
 #[test]
 fn a_limit_on_unindexed_searches_is_reported_with_the_fix_for_openldap() {
     let global = "sizelimit size.unchecked=10";

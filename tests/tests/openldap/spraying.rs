@@ -83,7 +83,7 @@ fn faults_and_locked_accounts_do_not_count_toward_a_spray() {
     (0..5).for_each(|guess| try_for(&site.slapd.endpoint(), 0..12, GUESSES[guess], 49));
     assert!(site.slapd.locked(&dn(11)));
     try_for(&proxy.endpoint(), 0..12, WINTER, 49);
-    // These clients connect before the port closes.
+    // These clients connect before the directory's outage makes the proxy close its LDAP port.
     let mut clients: Vec<_> = (20..70).map(|number| (dn(number), proxy.endpoint().connect())).collect();
     proxy.wait_for_metric("bindproxy_connections_active", &[], 50.0);
     site.slapd.stop();
@@ -132,7 +132,7 @@ fn a_flush_lets_a_first_login_use_a_sprayed_password_and_the_account_is_reported
 }
 
 #[test]
-fn a_mode_change_keeps_the_counts_and_a_flush_of_all_or_disabling_spraying_clears_them() {
+fn a_mode_change_keeps_the_spray_counts_and_a_flush_of_all_or_disabling_spraying_clears_them() {
     let Site { slapd } = Site::start(Settings::default());
     let proxy = with(&slapd, "").start();
     let forwarded = |accounts: Range<usize>| {
@@ -165,7 +165,8 @@ fn a_listener_in_shadow_mode_counts_sprays_but_rejects_nothing() {
     assert_eq!(hits(&report(&proxy)), [dn(GUESSED[3])].into());
 }
 
-/// The key of the hash is not known here, so the proof is that the file gains nothing.
+/// The test does not know the key with which sprayed passwords are hashed, so it cannot search for their hashes.
+/// Instead, it checks that the state file gains nothing.
 #[test]
 fn spraying_detection_adds_nothing_to_the_state_file() {
     let Site { slapd } = Site::start(Settings::default());
@@ -175,7 +176,7 @@ fn spraying_detection_adds_nothing_to_the_state_file() {
     let [with_it, without] = [("with", with(&slapd, "")), ("without", plain)].map(|(file, configuration)| {
         let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join(file).display());
         let mut proxy = configuration.section("cache", &cache).start();
-        // The file keeps only the failures that are repeated.
+        // The state file keeps only failures that are repeated.
         (0..3).for_each(|_| try_for(&proxy.endpoint(), 0..20, WINTER, 49));
         assert_eq!(login(&proxy.endpoint(), &dn(GUESSED[0]), WINTER), 0);
         assert_eq!(sprayed(&proxy), usize::from(file == "with"));
@@ -192,7 +193,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn refuse_mode_shields_accounts_without_a_login_from_a_spray_and_lets_users_log_in() {
+    fn refuse_mode_shields_accounts_that_have_not_logged_in_from_a_spray_and_lets_users_log_in() {
         let site = Site::start(Settings::default());
         let proxy = with_soft_lockout(with(&site.slapd, "mode: Refuse"));
         site.work(through(&[proxy.endpoint()]));
@@ -225,10 +226,11 @@ mod slow {
         assert_eq!(report["sprayed"], GUESSES.len(), "passwords that the soft lockout held back count too");
     }
 
-    /// `BINDPROXY_TESTS_PASSWORDS=1000000` is the full size. The default is more than the proxy counts at a time.
+    /// Set `BINDPROXY_TESTS_PASSWORDS=1000000` to run this test at full size. Even the default is more passwords than
+    /// the proxy can track at a time.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn random_passwords_do_not_evict_a_sprayed_password() {
+    fn random_passwords_do_not_evict_a_sprayed_password_from_spray_detection() {
         let passwords = std::env::var("BINDPROXY_TESTS_PASSWORDS").map_or(18_000, |number| number.parse().unwrap());
         let site = Site::start(Settings::default());
         let proxy = with(&site.slapd, "mode: Refuse").section("cache", "maxEntries: 1000").start();

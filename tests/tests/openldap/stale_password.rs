@@ -8,14 +8,14 @@ use super::every_directory::setting;
 use super::every_directory::stale_password::counts_once;
 
 #[test]
-fn counts_once_over_a_unix_socket_to_the_directory() {
+fn a_stale_password_counts_once_over_a_unix_socket_to_the_directory() {
     let (slapd, _) = setting();
     let unix = crate::directory().unix();
     counts_once(slapd, "ldapi", &unix);
 }
 
 #[test]
-fn counts_once_however_the_name_is_spelled() {
+fn a_stale_password_counts_once_however_the_name_is_spelled() {
     let (slapd, proxy) = setting();
     let dn = slapd.add_user("spelled", "right");
     for spelling in [
@@ -42,7 +42,7 @@ fn several_stale_passwords_count_once_each() {
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// The passwords are compared octet by octet: neither case nor a trailing space or NUL may fold.
+/// Passwords are compared octet by octet. Differences in case, or a trailing space or NUL, must not be ignored.
 #[test]
 fn passwords_that_differ_in_one_byte_are_different() {
     let (slapd, proxy) = setting();
@@ -55,7 +55,7 @@ fn passwords_that_differ_in_one_byte_are_different() {
 }
 
 /// The device keeps trying after the directory locked the account for other reasons, and after an unlock. Its password
-/// stays known-bad, and is not forwarded again.
+/// stays cached as incorrect, and is not forwarded again.
 #[test]
 fn the_cache_outlives_lock_and_unlock_at_the_server() {
     let (slapd, proxy) = setting();

@@ -28,7 +28,8 @@ fn ten_restarts_while_a_device_sends_a_stale_password_cost_one_failure() {
         for _ in 0..3 {
             assert_eq!(login(&proxy.endpoint(), &dn, "stale"), 49);
         }
-        // The first process has written the failure at its shutdown, so later ones may be killed.
+        // The first process has written the failure to the state file at its shutdown, so later processes may be
+        // killed.
         let signal = if restart % 3 == 2 { Signal::KILL } else { Signal::TERM };
         proxy.process().signal(signal);
         proxy.wait(PATIENCE);
@@ -60,8 +61,8 @@ impl Site {
         Configuration::in_front_of(&slapd.endpoint()).section("cache", &fields)
     }
 
-    /// Starts the proxy, sends an old password, and stops the proxy. Returns the reasons for the files that it has not
-    /// read.
+    /// Starts the proxy, sends an old password, and stops the proxy. Returns the reasons that the proxy gave for any
+    /// state files that it could not read.
     fn run(&self, dn: &str) -> Vec<String> {
         let mut proxy = self.configuration.start();
         assert_eq!(login(&proxy.endpoint(), dn, "stale"), 49);
@@ -91,7 +92,7 @@ fn a_failure_rewrites_the_file_but_a_repeated_login_does_not() {
     let site = Site::new(slapd);
     let dn = slapd.add_user("refreshed", "right");
     let proxy = site.configuration.start();
-    // Every write has a new nonce.
+    // Every write of the state file uses a new nonce, so any write changes the file's contents.
     let saved_after = |password, code| {
         let read = || std::fs::read(site.files.join("failures")).ok();
         let before = read();
@@ -101,14 +102,14 @@ fn a_failure_rewrites_the_file_but_a_repeated_login_does_not() {
     };
     let with_first_login = saved_after("right", 0);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
-    // A change would be written within a second.
+    // If the state had changed, the file would be written within a second.
     std::thread::sleep(Duration::from_millis(2_500));
     assert!(site.read("failures") == with_first_login, "a repeated login has rewritten the file");
     saved_after("stale", 49);
 }
 
 #[test]
-fn a_start_with_the_wrong_key_loses_nothing() {
+fn a_start_with_the_wrong_key_loses_nothing_from_the_state_file() {
     let slapd = Slapd::shared();
     let site = Site::new(slapd);
     let [before, between] = ["before-wrong-key", "under-wrong-key"].map(|user| slapd.add_user(user, "right"));
@@ -125,7 +126,7 @@ fn a_start_with_the_wrong_key_loses_nothing() {
 }
 
 #[test]
-fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
+fn every_unreadable_state_file_is_kept_and_the_reason_is_reported() {
     let slapd = Slapd::shared();
     let (site, dn) = (Site::new(slapd), slapd.add_user("unreadable-state", "right"));
     site.run(&dn);
@@ -149,7 +150,7 @@ fn every_file_that_cannot_be_read_is_kept_with_its_reason() {
 }
 
 #[test]
-fn a_file_that_cannot_be_set_aside_is_read_rarely_and_written_after_it_is_moved_away() {
+fn an_unusable_state_file_that_cannot_be_renamed_is_reread_rarely_and_rewritten_once_it_is_moved() {
     const FILE_BYTES: usize = 8 << 20;
     let slapd = Slapd::shared();
     let site = Site::new(slapd);
@@ -163,7 +164,7 @@ fn a_file_that_cannot_be_set_aside_is_read_rarely_and_written_after_it_is_moved_
     std::thread::sleep(Duration::from_secs(7));
     let counters = std::fs::read_to_string(format!("/proc/{}/io", proxy.process().id())).unwrap();
     let bytes: usize = counters.lines().find_map(|line| line.strip_prefix("rchar: ")).unwrap().parse().unwrap();
-    // The sixth read is due after half a minute.
+    // The proxy has read the file at most five times, because its sixth attempt is due only after half a minute.
     assert!((1..=5).contains(&(bytes / FILE_BYTES)), "{counters}");
 
     std::fs::remove_file(&file).unwrap();
@@ -205,7 +206,7 @@ fn a_shutdown_that_cannot_write_fails_and_leaves_the_previous_file() {
     site.run(&dn);
     let mut proxy = site.configuration.start();
     let before = site.read("failures");
-    // This fails every write as a full disk does, and needs no root.
+    // A folder in place of the temporary file makes every write fail, as a full disk does, and needs no root.
     std::fs::create_dir(site.files.join("failures.new")).unwrap();
     assert_eq!(login(&proxy.endpoint(), &dn, "another"), 49);
     wait::until_true("the status to tell", PATIENCE, || state_of(&proxy)["writeError"].is_string());
@@ -230,8 +231,8 @@ mod slow {
         let script =
             format!("#!/bin/sh\nexec unshare -m sh -c '{mount} && exec \"$0\" \"$@\"' {:?} \"$@\"\n", binary());
         let program = site.files.join("on-read-only-disk");
-        // Let another process write the program. If this test did, a child that another thread forks meanwhile would
-        // keep the file busy.
+        // Let another process copy the executable. If this test wrote it, a child that another thread forks meanwhile
+        // would inherit the open file, and running it would fail as busy.
         process::run(Command::new("install").arg(site.files.write("script", script)).arg(&program));
         let proxy = site.configuration.clone().program(&program).start();
         let status = process::run(Command::new(binary()).args(["status", "--admin", &proxy.admin_url()]));
@@ -253,7 +254,7 @@ mod slow {
                     names.push(slapd.add_user(&format!("{user}-state-{release}-{}", names.len()), "right"));
                 }
                 let mut proxy = site.configuration.clone().program(&program).start();
-                // A rollback keeps the failures that a device repeats.
+                // After a rollback to an earlier release, the failures that a device repeats are still cached.
                 for _ in 0..3 {
                     assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
                 }

@@ -110,7 +110,7 @@ fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
     site.slapd.modify(&early, &[(Change::Replace, "userPassword", &[b"next"])]);
     wait::until_true("the new password", PATIENCE, || login_from(USER, &front, &early, "next") == SUCCESS);
 
-    // The phone comes last, so the write that has its password has everything else too.
+    // Send the phone's password last, so that the state file that contains it also contains everything before it.
     assert_eq!([(); 3].map(|()| login(&front, &plain, "phone")), [INVALID_CREDENTIALS; 3]);
     wait::until_true("a write", 8 * PATIENCE, || host.reveals(&plain, "phone"));
     let secrets = [
@@ -127,7 +127,7 @@ fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
 }
 
 #[test]
-fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
+fn a_restart_keeps_all_state_and_a_reboot_keeps_cached_old_passwords_and_blocked_sources() {
     let host = Host::start();
     let (site, proxy) = (&host.site, host.proxy());
     let [alice, attacked] = ["alice", "attacked"].map(|user| site.add_known_account(user, &proxy.endpoint()));
@@ -140,7 +140,7 @@ fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
     assert_eq!(login(&proxy.endpoint(), &alice, "typo"), INVALID_CREDENTIALS);
     assert!(is_known_good(&proxy, "alice"));
     stop(proxy);
-    // Nothing repeats the old password in between.
+    // No device sends the old password between the reboots.
     for _ in 0..2 {
         host.reboot();
         stop(host.proxy());
@@ -153,7 +153,7 @@ fn a_restart_keeps_everything_and_reboots_keep_old_passwords_and_blocks() {
 }
 
 #[test]
-fn the_copy_in_memory_is_ignored_if_its_state_file_was_deleted_or_replaced() {
+fn the_state_copy_in_the_runtime_directory_is_ignored_if_its_state_file_was_deleted_or_replaced() {
     let host = Host::start();
     stop(host.proxy());
     let backup = std::fs::read(host.state_file()).unwrap();
@@ -176,7 +176,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn the_file_of_each_release_opens_completely_and_loses_its_secrets_at_the_start() {
+    fn the_state_file_of_each_release_loads_completely_and_its_secrets_are_removed_at_startup() {
         for release in releases::all() {
             let host = Host::start();
             let proxy = guessing::start(&host.configuration().program(&release.binary()));

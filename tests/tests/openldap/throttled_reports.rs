@@ -1,5 +1,5 @@
-//! What the help desk is told about throttled binds, and about the next bind. The oracle is slapd's failure count, and
-//! the result of that next bind.
+//! What the help desk is told about throttled binds, and about the next bind. The tests verify it against slapd's
+//! failure count and the result of that next bind.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -69,7 +69,7 @@ fn a_throttled_correct_password_is_not_reported_as_old_or_as_a_prevented_lockout
     let proxy = start(&protecting(&slapd, "").section("statusPage", &format!("address: \"{address}\"")));
     fail_directly(&slapd, 4);
     (0..5).for_each(|_| assert_eq!(bind(&proxy, MAIL, RIGHT), 49));
-    // A browser sends its requests together, and those that wait share the answer of the first.
+    // A browser sends several identical binds at once, and those that wait share the answer to the first.
     thread::scope(|scope| (0..10).for_each(|_| drop(scope.spawn(|| assert_eq!(bind(&proxy, MAIL, RIGHT), 49)))));
 
     let mut curl = Command::new("curl");
@@ -106,7 +106,7 @@ fn a_correct_password_rejected_during_a_lockout_is_not_reported_as_old() {
 }
 
 #[test]
-fn logins_just_after_a_lock_from_elsewhere_are_not_blamed_for_it() {
+fn logins_just_after_a_lockout_that_bypassed_the_proxy_are_not_blamed_for_it() {
     let slapd = directory("1800");
     let proxy = start(&Configuration::in_front_of(&slapd.endpoint()).section("directory", ""));
     assert_eq!(["typo", RIGHT].map(|password| bind(&proxy, MAIL, password)), [49, 0]);
@@ -176,7 +176,8 @@ fn explain_says_that_the_root_dn_is_throttled_and_that_a_flush_ends_it() {
     assert!(explained["canLogIn"] != false && !explained.to_string().contains("spelling"), "{explained}");
 }
 
-/// Once it is armed, it lets the next logins of Alice fail together: none is answered before the directory has had all.
+/// Once `is_armed` is set, makes Alice's next logins fail together: none is answered until the directory has received
+/// all of them.
 struct FailTogether {
     is_armed: AtomicBool,
     logins: Barrier,
@@ -223,7 +224,8 @@ mod slow {
             (explained["entries"][0]["wouldAnswer"].as_bool().unwrap(), explained["next"].as_str().unwrap().to_owned())
         };
 
-        // A failure just after the account was created would be remembered only for its TTL.
+        // Wait, because a failure just after the account was created would be cached only for its TTL, not until the
+        // account changes.
         sleep(SETTLED);
         assert_eq!(bind(&long, MAIL, "next"), 49);
         set_password(&slapd, "next");
@@ -234,7 +236,7 @@ mod slow {
         assert_eq!(bind(&short, MAIL, "old"), 49);
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
-        // The password has never succeeded, so it gets one retry.
+        // The password has never succeeded, so the proxy forwards it once more after its TTL.
         assert_eq!((told(&short).0, bind(&short, MAIL, "old")), (false, 49));
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
@@ -245,7 +247,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_lockout_by_concurrent_logins_is_not_blamed_on_failures_from_elsewhere() {
+    fn a_lockout_by_concurrent_logins_is_not_blamed_on_failures_that_bypassed_the_proxy() {
         const LOGINS: usize = 8;
         let slapd = directory("1800");
         let script = Arc::new(FailTogether { is_armed: AtomicBool::new(false), logins: Barrier::new(LOGINS) });

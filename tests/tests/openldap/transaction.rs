@@ -31,7 +31,8 @@ impl Transaction {
     }
 }
 
-/// slapd 2.5 crashes if a transaction ends, also by a bind, while the thread that has answered its write is still at work.
+/// slapd 2.5 crashes if a transaction ends while the thread that answered the transaction's write is still at work. A
+/// bind is one way to end a transaction.
 pub(crate) fn wait_until_write_is_queued(slapd: &Slapd) {
     let log = slapd.log();
     let (before, _) = log.rsplit_once(" MOD dn=").expect("a write in the log");

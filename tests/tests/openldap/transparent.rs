@@ -53,7 +53,7 @@ fn everything() -> Vec<u8> {
     request::present("objectClass")
 }
 
-/// One operation of the administrator.
+/// Returns a scenario in which the administrator sends one operation.
 fn scene<'a>(name: &'a str, operation: Vec<u8>, controls: Vec<Vec<u8>>) -> Scene<'a> {
     (
         name,
@@ -178,7 +178,7 @@ fn pages(connection: &mut Connection) -> Vec<Frame> {
 }
 
 #[test]
-fn changes_pass_unchanged() {
+fn write_operations_pass_unchanged() {
     let (slapd, _alone) = slapd();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = format!("cn=subject,{SCRATCH}");

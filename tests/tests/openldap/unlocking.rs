@@ -1,4 +1,4 @@
-//! Lockouts and resets that a single read at a single server cannot explain.
+//! Lockouts and password resets that the proxy cannot understand from a single account read at a single server.
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::free_ipa::time_after;
@@ -15,7 +15,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{process, reading};
 
 #[test]
-fn the_advised_command_at_the_provider_ends_a_lockout_on_a_read_only_replica() {
+fn the_advised_unlock_command_at_the_provider_ends_a_lockout_on_a_read_only_replica() {
     let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
     let dn = provider.add_user("alice", "right");
     let replica =
@@ -24,7 +24,7 @@ fn the_advised_command_at_the_provider_ends_a_lockout_on_a_read_only_replica() {
 }
 
 #[test]
-fn the_advised_command_leaves_no_failure_on_a_replica_with_delta_syncrepl() {
+fn the_advised_unlock_command_leaves_no_failure_on_a_replica_with_delta_syncrepl() {
     let log = Scratch::new("accesslog");
     let provider = Slapd::start(&Settings {
         provides_sync: true,
@@ -91,7 +91,7 @@ fn the_end_of_a_lockout_is_unknown_if_the_possible_policies_disagree() {
 }
 
 #[test]
-fn a_reset_takes_effect_although_the_password_had_failed_during_a_slow_read() {
+fn a_password_reset_takes_effect_although_that_password_had_failed_during_a_slow_account_read() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("bystander", "right");
     let dn = slapd.add_user_with("alice", "former", &[("pwdChangedTime", &time_after(-3_600))]);

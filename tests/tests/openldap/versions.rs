@@ -56,10 +56,10 @@ fn a_cached_failure_answers_only_binds_of_the_same_ldap_version() {
     assert_eq!(slapd.failures(&dn), 1);
 }
 
-/// A correct password counts as the same password in both versions, so neither client makes the proxy clear its
-/// known-bad passwords.
+/// A correct password counts as the same password in both LDAP versions, so neither client's login looks like a
+/// password change that would clear the cached failures.
 #[test]
-fn a_stale_password_costs_one_failure_for_each_allowed_version() {
+fn a_stale_password_costs_one_failure_for_each_allowed_ldap_version() {
     let slapd = Slapd::start(&Settings { allows_version_2: true, ..Settings::default() });
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let front = proxy.endpoint();

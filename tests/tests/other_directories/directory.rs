@@ -1,4 +1,4 @@
-//! What the story tests need from a server, and what the three servers have in common.
+//! What the shared test scenarios need from a directory server, and what OpenDJ, ApacheDS, and GLAuth have in common.
 
 use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::request;
@@ -12,7 +12,7 @@ pub const PASSWORD: &str = "correct-horse";
 /// Accounts for ordinary logins, which never get a wrong password.
 pub const STAFF: [&str; 8] = ["carol", "dave", "erin", "frank", "grace", "heidi", "ivan", "judy"];
 
-/// For each story, the account of the direct path and that of the path through the proxy.
+/// Each scenario has two accounts: one for direct logins, and one for logins through the proxy.
 pub const ALICES: [&str; 2] = ["alice-direct", "alice"];
 pub const TYPISTS: [&str; 2] = ["bob-direct", "bob"];
 

@@ -20,7 +20,7 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(40);
 /// The maximum probability of judging a proxy as worse when it is as good as the direct path.
 const FALSE_ALARMS: f64 = 1e-4;
 
-/// One way to the directory.
+/// One path to the directory: direct, or through the proxy.
 pub struct Route {
     endpoint: Endpoint,
     source: Ipv4Addr,
@@ -93,7 +93,7 @@ impl fmt::Display for Tally {
     }
 }
 
-/// Asserts that equally many logins fail no more often through the proxy than directly.
+/// Given the same number of logins on both paths, asserts that they fail no more often through the proxy than directly.
 ///
 /// If the directory fails no login, the proxy may fail none. If the directory fails some by itself, comparing the two
 /// counts would fail every second run. When both paths are equally good, each failure is equally likely on either, so
@@ -112,7 +112,7 @@ pub fn assert_no_worse<D: Directory>([direct, proxied]: &[Tally; 2]) {
 
 /// Returns the chance that a fair coin shows at least `heads` in `tosses`.
 fn chance_of_at_least(heads: usize, tosses: usize) -> f64 {
-    // In logarithms, because 2 to the power of -1,075 is already 0.
+    // Calculate in logarithms, because 2 to the power of -1,075 already underflows to 0.
     let mut log_chance = -(tosses as f64) * std::f64::consts::LN_2;
     let mut sum = 0.0;
     for exactly in (heads..=tosses).rev() {

@@ -19,7 +19,7 @@ const LOGINS_PER_CLIENT_AND_ROUND: usize = 25;
 /// Long enough for the proxy to probe an idle connection before it uses it, and for a health check.
 const PAUSE: Duration = Duration::from_secs(6);
 
-/// Makes a test of each story.
+/// Generates a test function for each scenario.
 macro_rules! tests_at {
     ($directory:expr) => {
         $crate::stories::tests_at!($directory;
@@ -66,11 +66,12 @@ pub fn logins_fail_no_more_often_than_directly<D: Directory>(directory: &D) {
     let (watch, duration) = (Stopwatch::start(), duration());
     let mut pauses = (0..=PAUSE.as_secs()).cycle().map(Duration::from_secs);
     while tallies[0].total() < LOGINS || watch.elapsed() < duration {
-        // A long run is like a working day, on which connections are also idle.
+        // A long run adds pauses, to resemble a working day on which connections are sometimes idle.
         if tallies[0].total() >= LOGINS {
             thread::sleep(pauses.next().unwrap());
         }
-        // The paths take turns in short rounds, so that both meet the same load of the machine and the same server.
+        // The direct path and the path through the proxy take turns in short rounds, so that both see the same machine
+        // load and the same server state.
         for (route, tally) in routes.iter().zip(&mut tallies) {
             tally.extend(round(directory, route));
         }

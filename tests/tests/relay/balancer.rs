@@ -1,4 +1,4 @@
-//! A proxy as the balancer in front of proxies that speak LDAP.
+//! A bindproxy relay as the load balancer in front of bindproxy instances that serve LDAP.
 
 use std::path::Path;
 use std::process::Command;

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use crate::fixture::{Greeter, Guest, Relaying, one_relay, visit};
 
 #[test]
-fn connected_clients_may_finish() {
+fn connected_clients_may_finish_during_a_shutdown() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let mut proxy = Relaying::start(&(one_relay(front, &[server.address], "") + "\ndrain: {timeoutSeconds: 60}"));
     let (mut guest, _) = Guest::enter(front).unwrap();
@@ -38,17 +38,18 @@ fn connections_are_cut_after_the_drain_timeout() {
     assert_eq!(proxy.process.wait(PATIENCE).code(), Some(0));
 }
 
-/// As under systemd or the kubelet: each process ends by itself and gets a successor.
+/// Simulates systemd or the kubelet: each process exits by itself after `retireAfterSessions`, and a new one is
+/// started.
 #[test]
-fn a_retiring_process_disconnects_no_client() {
+fn a_process_that_exits_after_retire_after_sessions_disconnects_no_client() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let text =
         one_relay(front, &[server.address], "") + "\nlimits: {retireAfterSessions: 100}\ndrain: {timeoutSeconds: 60}";
     let mut proxy = Relaying::start(&text);
     let (mut guest, _) = Guest::enter(front).unwrap();
     (2..=100).for_each(|client| assert!(visit(front).is_ok(), "it retired before client {client}"));
-    // The process adds up to a tenth to the limit, and may close its port before it has served the last of these
-    // clients.
+    // The process adds up to a tenth to `retireAfterSessions`, and may close its port before it has served the last of
+    // these clients.
     (101..=111).for_each(|_| drop(visit(front)));
     wait::until_true("the process to retire", PATIENCE, || proxy.metric("bindproxy_draining", &[]) == 1.0);
     wait::until_true("the port to close", PATIENCE, || TcpStream::connect(front).is_err());

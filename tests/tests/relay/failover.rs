@@ -1,4 +1,4 @@
-//! A target that does not answer affects only the connections that try it before the proxy notices.
+//! A relay target that does not answer affects only the connections that try it before the proxy notices.
 
 use std::sync::mpsc;
 use std::thread;

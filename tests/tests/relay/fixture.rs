@@ -122,7 +122,8 @@ impl Greeter {
                     Err(error) => panic!("accept: {error}"),
                 }
             }
-            // Closing is not enough: a child process that another test starts has a copy of the socket for a moment.
+            // Shut the socket down. Closing it is not enough, because a child process that another test starts has a
+            // copy of the socket for a moment.
             socket2::SockRef::from(&listener).shutdown(Shutdown::Both).expect("stop listening");
         });
         self.open = Some((stopped, accepting));
@@ -160,7 +161,7 @@ fn greet(mut stream: TcpStream, peer: SocketAddr, name: &str, reads_header: bool
                 break header;
             }
         };
-        // A probe has no client.
+        // The PROXY header of the proxy's health probe names no client.
         client = header.ends.map_or(SocketAddr::from(([0, 0, 0, 0], 0)), |ends| ends.client);
     }
     stream.write_all(format!("{name} {}\n", client.ip()).as_bytes())?;
@@ -200,7 +201,7 @@ impl Guest {
         if echoed == text.as_bytes() { Ok(()) } else { Err(io::Error::other("another echo")) }
     }
 
-    /// Finishes, and returns what the server still sends.
+    /// Closes the sending side, and returns what the server still sends.
     pub(crate) fn leave(mut self) -> io::Result<Vec<u8>> {
         self.stream.get_mut().shutdown(Shutdown::Write)?;
         let mut rest = Vec::new();
@@ -246,7 +247,7 @@ impl Silent {
         for _ in 0..3 {
             let client = tcp();
             client.set_nonblocking(true).expect("a socket that does not block");
-            // The queue takes one connection. The others wait for ever.
+            // The listener's queue holds one connection. All further connection attempts wait forever.
             let _ = client.connect(&address.into());
             held.push(client);
         }

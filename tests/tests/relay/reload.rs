@@ -1,4 +1,4 @@
-//! A reload moves new clients and leaves connected ones where they are.
+//! After a reload, new clients go to the new relay targets, and connected clients stay where they are.
 
 use bindproxy_tests::ports;
 use bindproxy_tests::wait::{self, PATIENCE};
@@ -20,7 +20,7 @@ fn connected_clients_stay_on_a_target_that_a_reload_removes() {
 }
 
 #[test]
-fn a_source_address_of_another_host_is_refused() {
+fn a_relay_source_address_that_this_host_does_not_have_is_refused() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let proxy = Relaying::start(&one_relay(front, &[server.address], ""));
     proxy.reload(&one_relay(front, &[server.address], "sourceAddress: 192.0.2.1"), "error");

@@ -14,7 +14,7 @@ use bindproxy_tests::wait::PATIENCE;
 use crate::fixture::{Greeter, Guest, Relaying, one_relay, read_all, visit};
 
 #[test]
-fn bytes_come_through_whole_at_the_pace_of_the_reader() {
+fn relayed_bytes_arrive_complete_and_only_as_fast_as_the_client_reads() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let proxy = Relaying::start(&one_relay(front, &[server.address], ""));
     let (guest, _) = Guest::enter(front).unwrap();
@@ -25,7 +25,7 @@ fn bytes_come_through_whole_at_the_pace_of_the_reader() {
         writer.write_all(&sent).unwrap();
         writer.shutdown(std::net::Shutdown::Write).unwrap();
     });
-    // Until the client reads, the echo stops at the proxy, which must not store it.
+    // Until the client reads, the echoed data backs up at the proxy, which must not buffer all of it.
     std::thread::sleep(Duration::from_millis(500));
     assert!(proxy.process.resident_bytes() < 60_000_000);
     let mut echoed = Vec::new();
@@ -47,7 +47,7 @@ fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
 }
 
 #[test]
-fn the_idle_timeout_of_ldap_does_not_apply() {
+fn the_idle_timeout_for_ldap_clients_does_not_apply_to_relayed_connections() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let text =
         one_relay(front, &[server.address], "") + "\nlimits: {idleTimeoutSeconds: 1, maxConnectionAgeSeconds: 1}";
@@ -146,7 +146,7 @@ fn connections_are_distributed_by_weight() {
 }
 
 #[test]
-fn the_check_connects_to_every_target() {
+fn the_check_command_connects_to_every_relay_target() {
     let server = Greeter::start("server");
     let scratch = bindproxy_tests::scratch::Scratch::new("check");
     let closed = ports::free_address();

@@ -16,7 +16,7 @@ const NO_CONFIGURATIONS: [&str; 4] = ["/cluster/base.yaml", "/compose.yaml", "/a
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn configurations_pass_check() {
+fn the_example_configurations_of_each_release_pass_the_check_command() {
     for release in releases::all() {
         let scratch = Scratch::new("examples");
         let mut configurations = Vec::new();
@@ -57,7 +57,7 @@ fn write_members(cluster: &Path) {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn bind_proxies_are_accepted() {
+fn the_example_bind_proxies_of_each_release_are_accepted() {
     let admission = Admission::of(&current_crd());
     for release in releases::all() {
         let released = Admission::of(&released_crd(release));
@@ -66,7 +66,8 @@ fn bind_proxies_are_accepted() {
             let accepted = |object| admission.store(object).unwrap_or_else(|why| panic!("{name}: {why}"));
             let stored = released.store(&object).unwrap();
             assert_eq!(accepted(&stored)["spec"]["listeners"], stored["spec"]["listeners"], "{name}");
-            // The changelog's upgrade step, which the message must name: state that a listener accepts cleartext.
+            // The changelog has one upgrade step: state explicitly that a listener accepts cleartext. The rejection
+            // message must name that step.
             if admission.store(&object).is_err_and(|why| why.contains("passwords in cleartext")) {
                 object["spec"]["listeners"] = stored["spec"]["listeners"].clone();
             }

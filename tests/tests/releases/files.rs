@@ -35,7 +35,8 @@ pub(crate) fn write(path: &Path, content: &str, mode: u32) {
 pub(crate) fn furnish(configuration: &[PathBuf], cluster: &str) {
     static AUTHORITY: LazyLock<Signer> = LazyLock::new(|| Signer::new("authority"));
     let member = AUTHORITY.sign(&certificates::member(cluster));
-    // The watched files include the places in which other distributions keep the system's trust store.
+    // Skip paths in `/etc`. The files that the proxy watches include the locations of other distributions' system trust
+    // stores, which must not be created.
     let is_missing = |path: &&PathBuf| !path.exists() && !path.starts_with("/etc");
     for path in bindproxy::config::watched_files(configuration).iter().filter(is_missing) {
         let content = match path.file_name().unwrap().to_str().unwrap() {

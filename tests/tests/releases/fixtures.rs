@@ -38,10 +38,11 @@ pub(crate) fn record(file: &str, contents: &[u8]) {
     }
 }
 
-/// The wire protocol's own tests compare this build's files with the messages that they encode.
+/// Comparing files is enough, because the wire protocol's own tests check this build's fixture files against the
+/// messages that they encode.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_frames_of_each_release_decode_and_equal_those_of_this_build() {
+fn the_cluster_protocol_frames_of_each_release_decode_and_equal_those_of_this_build() {
     for release in releases::all() {
         let files = release.files_in(&format!("{GOLDEN}/cluster-v1"));
         assert!(!files.is_empty(), "{release}");
@@ -55,7 +56,7 @@ fn the_frames_of_each_release_decode_and_equal_those_of_this_build() {
 }
 
 #[test]
-fn hashes_and_coordinators_are_the_same_as_in_each_release() {
+fn hashes_and_the_choice_of_coordinating_members_are_the_same_as_in_each_release() {
     let answers = hashes::answers();
     record("hashes.txt", answers.as_bytes());
     for (release, known) in of_each_release("hashes.txt") {
@@ -78,7 +79,8 @@ fn no_golden_file_was_changed_since_it_was_written() {
     assert_eq!(changed(&["diff", "HEAD"]), Vec::<String>::new());
 }
 
-/// Of the builds before the first release, only the stored data is kept: their state files and keys.
+/// For builds before the first release, only stored data (state files and keys) is kept as fixtures. Their recorded API
+/// answers and hashes are not.
 fn is_answer_of_unreleased_build(path: &str) -> bool {
     let is_released = releases::all().iter().any(|release| path.starts_with(&format!("{GOLDEN}/{release}/")));
     !is_released && (path.ends_with("/routes.json") || path.ends_with("/hashes.txt"))

@@ -56,7 +56,7 @@ fn login(name: &str) -> Credential {
     keys(true).credential(LdapVersion::V3, name.as_bytes(), b"secret")
 }
 
-/// Returns one line for each answer.
+/// Returns one line for each fixed input, with the value that this build computes for it.
 pub(crate) fn answers() -> String {
     let mut lines = String::new();
     let mut say = |question: String, answer: String| writeln!(lines, "{question}: {answer}").unwrap();
@@ -78,7 +78,7 @@ pub(crate) fn answers() -> String {
     for password in (0..8).map(|number| "pässword".repeat(1 + number * number)) {
         for version in [LdapVersion::V2, LdapVersion::V3] {
             let digest = keys(true).credential(version, names()[0].as_bytes(), password.as_bytes()).digest;
-            // The recorded answers of the releases contain the type's former name.
+            // The values that were recorded for earlier releases contain this type's former name.
             let counter = format!("{:?}", PasswordCounter::one(&digest)).replace("PasswordCounter", "Passwords");
             let all = format!("{} {} {counter}", hex(&digest.0), hex(digest.password().octets()));
             say(format!("password of {} bytes, {version:?}", password.len()), all);
@@ -136,7 +136,8 @@ fn cache() -> BindCache<u64> {
     BindCache::new(1_000, policy)
 }
 
-/// Members whose trees differ for the same facts would never stop comparing them.
+/// Members compare their caches by hash trees. If two releases computed different trees for the same cache entries,
+/// their members would never stop comparing.
 fn tree() -> String {
     let (cache, now) = (cache(), NOW);
     let answer = build::bind_response(1, 49, "");

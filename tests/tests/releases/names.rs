@@ -1,4 +1,4 @@
-//! The metrics, alerts and reasons of conditions that a release had still exist.
+//! The metrics, alerts, and status condition reasons of each earlier release still exist.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ fn assert_kept(path: &str, read: impl Fn(&str) -> Names, now: &Names) {
     }
 }
 
-/// Returns the groups of each match, joined by blanks.
+/// Returns the capture groups of each regex match, joined by spaces.
 fn found(pattern: &str, text: &str) -> Names {
     let pattern = Regex::new(pattern).unwrap();
     let groups = |all: regex::Captures<'_>| -> String {
@@ -49,13 +49,13 @@ fn metrics(page: &str) -> Names {
 fn add_label(names: &mut Names, metric: &str, text: &str) {
     let Some((label, values)) = text.split_once(": ") else { return };
     names.insert(format!("{metric} {label}"));
-    // Other labels are described in words.
+    // Only values in backticks are listed values. The page describes the values of other labels in prose.
     let listed = values.split(", ").filter(|value| value.starts_with('`') && value.ends_with('`'));
     names.extend(listed.map(|value| format!("{metric} {label} {value}")));
 }
 
 #[test]
-fn the_metrics_page_yields_kinds_labels_and_values() {
+fn parsing_the_metrics_page_yields_metric_kinds_labels_and_values() {
     let sections = "### `a`\n\n**Type:** counter\n\nText.\n\n**Labels:**\n\n- `op`: `bind`, `other`\n\
                     - `role`: its purpose\n\n### `b`\n\n**Type:** histogram\n\nText.\n";
     let expected = ["`a` counter", "`a` `op`", "`a` `op` `bind`", "`a` `op` `other`", "`a` `role`", "`b` histogram"];
@@ -63,7 +63,7 @@ fn the_metrics_page_yields_kinds_labels_and_values() {
     assert_eq!(metrics(sections), expected);
 }
 
-/// A test of the proxy keeps the page equal to its metrics.
+/// Comparing docs/metrics.md is enough, because a test in the proxy keeps that page equal to the real metrics.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_proxy_metrics_of_each_release_still_exist() {

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use crate::schema::{alternatives, best, choices, entries, items, refusals};
 
-/// Compares two [inlined](crate::schema::inlined) schemas. A keyword that is unknown here must not be added or changed.
+/// Compares two [inlined](crate::schema::inlined) schemas. A schema keyword that this function does not know counts as
+/// a narrowing if it is added or changed.
 pub(crate) fn narrowings(path: &str, old: &Value, new: &Value) -> Vec<String> {
     let mut found = Vec::new();
     if old.get("default").is_some_and(|default| !default.is_object() && !extends(&new["default"], default)) {
@@ -79,7 +80,7 @@ fn extends(new: &Value, old: &Value) -> bool {
 }
 
 #[test]
-fn each_kind_of_narrowing_is_found_and_its_reverse_is_not() {
+fn each_way_of_making_a_schema_stricter_is_detected_and_its_reverse_is_not() {
     let rule = json!([{"rule": "self > 1"}]);
     for (wide, narrow) in [
         (json!({"properties": {"a": {}, "b": {}}}), json!({"properties": {"a": {}}})),

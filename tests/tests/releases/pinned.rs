@@ -73,7 +73,7 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn each_release_knows_every_field_that_is_written_or_hashed_for_it() {
+fn each_release_knows_every_configuration_field_that_the_operator_writes_or_hashes_for_it() {
     for release in releases::all() {
         let schema = configuration_schema(release);
         for (name, proxy) in expressible(release) {
@@ -113,7 +113,7 @@ fn the_operator_knows_which_configurations_the_release_rejects() {
 }
 
 #[test]
-fn extra_guesses_are_written_only_if_they_are_set() {
+fn the_operator_writes_extra_guesses_to_the_configuration_only_if_the_spec_sets_it() {
     let written = |soft_lockout: Value| {
         let path = format!("{CASES}/directory-anonymous.yaml");
         let (name, mut object) = in_file(&path, &current(&path)).remove(0);

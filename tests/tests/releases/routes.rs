@@ -1,4 +1,4 @@
-//! Each route's JSON still has every field that an earlier release returned in the same situation.
+//! The JSON of each admin API route still has every field that an earlier release returned in the same situation.
 
 use std::path::Path;
 
@@ -20,7 +20,8 @@ pub(crate) fn two_members(slapd: &Slapd, files: &Scratch, second_program: &Path)
     let cluster = Cluster::new(files.path(), "corp", 2);
     let relayed = slapd.endpoint().socket_address().port();
     [(0, "first"), (1, "second")].map(|(number, name)| {
-        // The members start one after the other. If the second were a seed too, the first would wait for it in vain.
+        // The members start one after the other. If the second were also a seed (an address that members contact at
+        // startup), the first would wait for it in vain.
         let member = cluster.member(number).named(name).with_seeds(&[cluster.address(0)]);
         Configuration::in_front_of(&slapd.endpoint())
             .listener(&format!("name: relayed, address: '{}', relay: other", ports::free_address()))

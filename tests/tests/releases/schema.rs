@@ -54,7 +54,8 @@ pub(crate) fn choices(schema: &Value) -> Option<&[Value]> {
     schema.get("const").map(std::slice::from_ref).or_else(|| schema.get("enum").map(items))
 }
 
-/// Returns the findings for the alternative of `schema` that fits best. One of the right type is always better.
+/// Returns the `findings` for the alternative of `schema` that fits best. Among alternatives with findings, one whose
+/// type is `kind` is always preferred.
 pub(crate) fn best(schema: &Value, kind: &Value, findings: impl Fn(&Value) -> Vec<String>) -> Vec<String> {
     let judged = alternatives(schema).into_iter().map(|one| (findings(&one), one["type"] != *kind));
     judged.min_by_key(|(found, other_type)| (!found.is_empty(), *other_type, found.len())).unwrap().0

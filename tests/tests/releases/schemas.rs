@@ -12,11 +12,13 @@ use crate::schema::{inlined, items, refusals};
 
 const CHARTS: [&str; 2] = ["charts/bindproxy-operator", "charts/bindproxy-crds"];
 
-/// A changed default must also be in `ALWAYS_WRITTEN` in `proxy/config/src/brief.rs`, or known to `hash.rs`.
+/// The accepted differences in the configuration schema. A changed default must also be in `ALWAYS_WRITTEN` in
+/// `proxy/config/src/brief.rs`, or known to `hash.rs`.
 const IN_THE_CONFIGURATION: &[&str] = &[r#".audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#];
 
-/// A rule belongs here only if it holds for every BindProxy that a release without it accepted. So does a
-/// changed default, because the API server has stored the earlier one in those objects.
+/// The accepted differences in the CRD. A new validation rule belongs here only if it holds for every BindProxy that a
+/// release without it accepted. A changed default belongs here because the API server has stored the earlier default in
+/// existing objects.
 const IN_THE_CRD: &[&str] = &[
     r#".spec.audit.output.syslog.tls.mode: default "Disabled" is now "TLS""#,
     ".spec: new rule self.mode == 'Sidecar' || !has(self.listeners) || self.listeners.all(l, has(l.relay) || has(l.tls))",
@@ -91,7 +93,7 @@ fn the_crd_keeps_its_names_and_versions() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_values_schema_accepts_everything_that_a_release_accepted() {
+fn the_helm_values_schema_accepts_everything_that_a_release_accepted() {
     for (chart, exceptions) in CHARTS.into_iter().zip([IN_THE_OPERATORS_VALUES, &[]]) {
         let path = format!("{chart}/values.schema.json");
         assert_not_narrowed(
@@ -104,7 +106,7 @@ fn the_values_schema_accepts_everything_that_a_release_accepted() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_values_of_a_release_are_accepted() {
+fn the_helm_values_of_each_release_are_accepted() {
     for release in releases::all() {
         for chart in CHARTS {
             let schema = inlined(&parsed(&current(&format!("{chart}/values.schema.json"))));

@@ -22,7 +22,8 @@ fn expected_hash(text: &str) -> String {
     config::review(text).unwrap().hash.to_string()
 }
 
-/// The hash covers the release's own defaults, so it also shows that the file means the same there.
+/// The configuration hash covers the release's own defaults, so a matching hash also shows that the file means the same
+/// to that release.
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
@@ -77,7 +78,7 @@ cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{s
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
 fn explain_works_in_both_directions_with_a_member_of_the_previous_release() {
-    // The members share their account records, so both know that little of the failure budget is left.
+    // The members share what they know about each account, so both know that soft lockout allows few further failures.
     let finding = "may need two attempts: after 1 failure, bindproxy throttles a new password until it is sent again \
                    after a pause.";
     let release = releases::previous();

@@ -1,6 +1,6 @@
 //! The state file of a site with names in several writing systems, as this build writes it.
 //!
-//! The same story writes the fixture of each release, which the tests of `server::state_file` open.
+//! This same scenario wrote the state file fixture of each release, which the tests of `server::state_file` open.
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
@@ -13,7 +13,7 @@ use crate::fixtures;
 const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=\n";
 
 #[test]
-fn a_restart_keeps_the_known_good_and_known_bad_password_of_names_in_each_writing_system() {
+fn a_restart_keeps_the_cached_correct_and_incorrect_passwords_of_names_in_each_writing_system() {
     let slapd = Slapd::start(&Settings::default());
     let names = ["Olga", "Özlem", "Иван Петров", "Ann  Lee"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("state");

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use crate::bind_proxies::{current_crd, released_crd, schema_of, validated};
 use crate::files::documents;
 
-/// The restart hash of the minimal BindProxy in every release. Their golden files have a placeholder.
+/// The hash of the settings that require a pod restart, for the minimal BindProxy. It is the same in every release, but
+/// the releases' golden files contain only a placeholder.
 const MINIMAL_RESTART_HASH: &str = "f328b9114fb9495c";
 
 const IMMUTABLE: [&str; 5] =
@@ -43,7 +44,7 @@ fn before_and_after(release: Release) -> (Value, Value) {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn immutable_fields_are_the_same_as_in_each_release() {
+fn the_immutable_stateful_set_fields_are_the_same_as_in_each_release() {
     for release in releases::all() {
         let (before, after) = before_and_after(release);
         assert_eq!(after["metadata"]["name"], before["metadata"]["name"], "{release}");
@@ -55,7 +56,7 @@ fn immutable_fields_are_the_same_as_in_each_release() {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn an_update_of_the_operator_replaces_no_pinned_pod() {
+fn an_update_of_the_operator_replaces_no_pod_with_a_pinned_image() {
     for release in releases::all() {
         let (before, after) = before_and_after(release);
         assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");

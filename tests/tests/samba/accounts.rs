@@ -13,7 +13,7 @@ use crate::every_directory::first_sentence::{about_refused, lock_by_guesses, sen
 use crate::every_directory::settled::{SETTLED, start, wait_for_survey};
 
 #[test]
-fn anonymous_clients_see_nothing() {
+fn anonymous_clients_cannot_read_accounts() {
     let samba = Samba::shared();
     let dn = samba.add_user("unseen", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("directory", "").start();
@@ -40,7 +40,7 @@ fn an_account_is_found_by_each_of_its_names() {
     }
 }
 
-/// All names of an account share its counter.
+/// All names of an account share its failure count.
 #[test]
 fn guesses_for_six_names_of_one_account_count_together() {
     let samba = Samba::shared();
@@ -66,7 +66,7 @@ fn guesses_for_six_names_of_one_account_count_together() {
             });
         }
     });
-    // The second attempt is reserved for the user.
+    // Only one guess reaches the directory. Soft lockout reserves the second attempt before the lockout for the user.
     assert_eq!((samba.failures(&dn), samba.locked(&dn)), (1, false));
 }
 

@@ -8,17 +8,18 @@ use bindproxy_tests::stale_device::login;
 
 use crate::every_directory::setting;
 
-/// Each control has the attribute that enables it, the attribute's value, and the sub-code of the rejection.
+/// Each security control is given by the attribute that enables it, the attribute's value, and the sub-code of the
+/// rejection.
 const CONTROLS: [(&str, &[u8], &str); 4] = [
     ("userAccountControl", b"514", "data 533"),
-    // 2020-01-01 in 100 ns since 1601.
+    // 2020-01-01, in units of 100 ns since 1601.
     ("accountExpires", b"132223104000000000", "data 701"),
     ("pwdLastSet", b"0", "data 773"),
     ("logonHours", &[0; 21], "data 530"),
 ];
 
 #[test]
-fn a_known_good_password_fails_if_disabled_expired_due_for_a_change_or_outside_logon_hours() {
+fn a_password_that_worked_fails_once_disabled_expired_due_for_a_change_or_outside_logon_hours() {
     let (samba, plain) = setting();
     let protecting = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "")]);
     protecting.safety();

@@ -8,7 +8,7 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::samba::{DOMAIN, Samba};
 
-/// Logs in as a member of the domain does, by NTLM with sealing.
+/// Logs in as a domain-joined machine does, by NTLM with sealing (SASL encryption).
 fn sealed_login(server: &Endpoint, user: &str, password: &str) -> (bool, String) {
     let mut search = Command::new("ldbsearch");
     search.args(["--configfile=/dev/null", "--use-kerberos=off", "--option=client ldap sasl wrapping=seal"]);
@@ -26,7 +26,7 @@ fn sealed_login(server: &Endpoint, user: &str, password: &str) -> (bool, String)
 }
 
 #[test]
-fn a_client_that_seals_is_refused_within_tls_and_the_log_says_why() {
+fn a_client_with_ntlm_sealing_is_refused_inside_tls_and_the_log_says_why() {
     let samba = Samba::shared();
     samba.add_user("sealing", "right");
     let clear = Configuration::in_front_of(&samba.endpoint()).start();
@@ -39,7 +39,7 @@ fn a_client_that_seals_is_refused_within_tls_and_the_log_says_why() {
 }
 
 #[test]
-fn an_old_password_by_ntlm_is_counted_every_time() {
+fn an_old_password_sent_by_ntlm_counts_as_a_failure_every_time() {
     let samba = Samba::shared();
     let dn = samba.add_user("by-ntlm", "right");
     let proxy = Configuration::in_front_of(&samba.endpoint()).start();

@@ -1,4 +1,5 @@
-//! `explain` names the failures that have come by NTLM, and not those that the PDC emulator has added up.
+//! `explain` reports NTLM failures as having bypassed the proxy. It does not report failures that way if the PDC
+//! emulator has merely added them up from other controllers.
 
 use std::process::Command;
 
@@ -60,7 +61,7 @@ fn after_ntlm_failures_a_throttled_user_is_not_mistaken_for_a_device() {
 }
 
 #[test]
-fn the_failure_sum_at_the_pdc_emulator_is_recognized_under_all_names() {
+fn failures_that_the_pdc_emulator_adds_up_are_recognized_as_the_proxys_own_under_all_names() {
     let samba = Samba::shared();
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();

@@ -41,7 +41,7 @@ fn one_password_under_three_names_is_one_person_with_one_password() {
 }
 
 #[test]
-fn a_current_lock_is_found_among_250_expired_ones() {
+fn a_current_lockout_is_found_among_250_expired_lockouts() {
     let samba = Samba::start();
     let mut admin = samba.admin();
     front::replace(&mut admin, DOMAIN, &[("lockoutDuration", "-18000000000")]);

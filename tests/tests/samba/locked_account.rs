@@ -7,7 +7,7 @@ use bindproxy_tests::samba::Samba;
 use bindproxy_tests::stale_device::login;
 
 #[test]
-fn a_cached_password_gets_data_775_like_all_others() {
+fn a_locked_account_answers_a_cached_password_with_sub_code_775_like_all_others() {
     let samba = Samba::shared();
     let [service_account, dn] = ["alike-reader", "alike"].map(|user| samba.add_user(user, RIGHT));
     let reading = Reading::start(samba, &service_account, RIGHT);

@@ -37,7 +37,7 @@ const QUIRKS: Quirks = Quirks {
     locked: (49, "data 775"),
     counts_former_password: false,
     shows_policy: true,
-    // Every account may read the others.
+    // In Samba, every account may already read all other accounts.
     let_read: |_| {},
     password_changes: |dn, old, new| {
         let (old, new) = (unicode_password(old), unicode_password(new));

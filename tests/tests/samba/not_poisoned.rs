@@ -32,7 +32,7 @@ fn sub_code_533_for_a_disabled_account_is_not_cached() {
 fn sub_code_701_for_an_expired_account_is_not_cached() {
     ends_at_once(&State {
         user: "account-expired",
-        // 2020-01-01 in 100 ns since 1601.
+        // 2020-01-01, in units of 100 ns since 1601.
         begin: (Change::Replace, "accountExpires", &[b"132223104000000000"]),
         answer: (49, "data 701"),
         tells_wrong: true,
@@ -61,7 +61,7 @@ fn sub_code_532_for_an_expired_password_is_not_cached() {
     assert!(direct.diagnostic().contains("data 532"), "the premise: {direct:?}");
     never_from_the_cache(samba, &proxy.endpoint(), &dn, "right", 49);
     cached(samba, &proxy.endpoint(), &dn, "wrong");
-    // Samba accepts the value for "now" only if the password was first marked as needing a change.
+    // Samba accepts the `pwdLastSet` value for "now" only if the password was first marked as needing a change.
     samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"0"])]);
     samba.modify(&dn, &[(Change::Replace, "pwdLastSet", &[b"-1"])]);
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
@@ -80,7 +80,7 @@ fn an_empty_password_does_not_cause_the_correct_one_to_be_rejected() {
     assert_eq!(login(&proxy.endpoint(), &dn, "right"), 0);
 }
 
-/// Samba answers this with an ExtendedResponse under the bind's message ID.
+/// Samba answers a bind with an unknown critical control with an ExtendedResponse under the bind's message ID.
 #[test]
 fn the_extended_response_to_a_bind_with_an_unknown_critical_control_is_passed_on() {
     let (_, proxy) = setting();
@@ -89,9 +89,9 @@ fn the_extended_response_to_a_bind_with_an_unknown_critical_control_is_passed_on
     assert_eq!((answer.op(), answer.code()), (0x78, 12), "{answer:?}");
 }
 
-/// Clear text is refused with 8 where the domain asks for TLS; that says nothing about the password.
-/// `ldap server require strong auth = no` is set here, so the proxy's own configuration shows it:
-/// an upstream that refuses SASL PLAIN answers 1, every time.
+/// A domain that requires TLS rejects cleartext binds with result code 8, which says nothing about the password. This
+/// Samba has `ldap server require strong auth = no`, so the test uses another rejection that is not about the password:
+/// Samba answers SASL PLAIN with result code 1, every time.
 #[test]
 fn sasl_plain_is_refused_every_time() {
     let (_, proxy) = setting();

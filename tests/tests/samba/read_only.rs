@@ -1,4 +1,5 @@
-//! A read-only domain controller, which leaves passwords to its hub and does not count their failures.
+//! A read-only domain controller, which passes password checks on to a writable controller (its hub) and does not count
+//! their failures.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,7 +19,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 const RIGHT: &str = "right";
 const PEOPLE: [&str; 4] = ["branch-0", "branch-1", "branch-2", "branch-3"];
 
-/// Joining is slow, so the cases share the two controllers.
+/// Joining a controller to the domain is slow, so all cases share the same two controllers.
 #[test]
 fn accounts_are_protected_at_a_read_only_controller_with_and_without_its_hub() {
     let mut branch = Branch::start(&["branch-reader", "cached"], |hub| {
@@ -71,7 +72,8 @@ fn an_old_password_is_sent_once(branch: &Branch) {
     assert_eq!(login(&reading.proxy.endpoint(), &dn, RIGHT), 0);
 }
 
-/// The shared Samba stands for a writable controller that the proxy still reaches.
+/// Without its hub, the read-only controller is skipped. The Samba that all tests share plays a writable controller
+/// that the proxy can still reach.
 fn without_its_hub_it_is_skipped(branch: &mut Branch) {
     let writable = Samba::shared();
     let people = PEOPLE.map(|person| writable.add_user(person, RIGHT));
@@ -108,7 +110,7 @@ fn without_its_hub_guesses_lock_no_cached_account(branch: &Branch) {
 
 /// Controllers also answer "no logon server" for the accounts of a trusted domain that is down.
 #[test]
-fn controllers_that_all_lack_a_logon_server_are_not_degraded() {
+fn if_all_controllers_answer_no_logon_server_none_is_marked_as_degraded() {
     let samba = Samba::shared();
     let fronts = [(); 2].map(|()| Front::before(samba.endpoint(), Arc::new(CutOff(AtomicBool::new(true)))));
     for names in [["a"; 6], ["a", "b", "c", "a", "b", "c"]] {

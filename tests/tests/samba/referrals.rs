@@ -1,4 +1,5 @@
-//! The scheme of a domain controller's referrals is that of the proxy's connection, and not that of the client's.
+//! The URL scheme in a domain controller's referrals follows the proxy's connection to it, not the client's connection
+//! to the proxy.
 
 use bindproxy_tests::init::Init;
 use bindproxy_tests::proxy::Configuration;
@@ -43,7 +44,7 @@ fn init_with_a_certificate_chooses_ldaps_for_a_domain_controller() {
 }
 
 #[test]
-fn the_check_does_not_warn_at_another_directory() {
+fn the_check_does_not_warn_of_referrals_if_the_directory_is_not_a_domain_controller() {
     let slapd = Slapd::shared();
     let (status, output) = check(&Configuration::in_front_of(&slapd.endpoint()).start());
     assert!(status == Some(0) && !output.contains(WARNING), "{output}");

@@ -1,4 +1,4 @@
-//! Active Directory fixes the rights of a connection at its bind.
+//! Active Directory determines the rights of a connection once, at its bind.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ fn a_new_login_never_has_the_rights_of_an_earlier_one() {
 }
 
 #[test]
-fn cached_answers_of_an_old_login_do_not_reach_a_new_one() {
+fn cached_search_answers_of_an_earlier_login_do_not_reach_a_new_login() {
     let samba = Samba::shared();
     let dn = samba.add_user("long-lived", "right");
     let rules = format!("rules: [{{name: all, base: '{dn}', ttlSeconds: 2}}]");

@@ -11,7 +11,7 @@ use bindproxy_tests::stale_device::login;
 use crate::every_directory::settled::wait_for_survey;
 
 #[test]
-fn a_sprayed_password_that_must_be_changed_is_a_hit() {
+fn a_sprayed_password_that_is_correct_but_must_be_changed_counts_as_a_successful_guess() {
     let samba = crate::directory();
     let proxy = Configuration::in_front_of(&samba.endpoint()).section("spraying", "names: 3").start();
     let dn = samba.add_user("sprayed-first", "Welcome-1");
@@ -25,7 +25,7 @@ fn a_sprayed_password_that_must_be_changed_is_a_hit() {
 }
 
 #[test]
-fn the_names_of_one_account_count_once() {
+fn the_names_of_one_account_count_once_toward_a_spray() {
     let samba = crate::directory();
     // With the soft lockout, a bind waits for the read of its account, however busy Samba is.
     let policy = "maxFailures: 3, windowSeconds: 60, lockoutSeconds: 0";

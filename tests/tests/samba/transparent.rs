@@ -1,4 +1,4 @@
-//! The sub-codes and texts of Active Directory pass byte for byte, in a forwarded answer as in a replay.
+//! The sub-codes and texts of Active Directory pass byte for byte, in forwarded and cached answers alike.
 
 use bindproxy_tests::conversation::{Scene, compare, first_page, in_turn, once};
 use bindproxy_tests::differential::directory::Directory as _;

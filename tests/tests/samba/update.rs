@@ -1,4 +1,4 @@
-//! An update from each release while failures count at a domain controller.
+//! Updates the proxy from each release while a domain controller is counting failures for an account.
 
 use std::thread;
 

@@ -1,11 +1,11 @@
-//! Members that read the state of accounts.
+//! Simulates cluster members that read account state from the directory.
 
 use bindproxy_tests::simulation::accounts::{Fault, run, run_without_limit};
 use bindproxy_tests::simulation::{Report, Violation};
 
 use super::{EVENTFUL_SEEDS, run_first_seeds};
 
-/// Runs in which nothing of interest happens would prove nothing.
+/// Asserts that the simulation runs contained the events of interest, because they would otherwise prove nothing.
 fn is_eventful(sum: &Report) {
     if sum.seeds < EVENTFUL_SEEDS {
         return;
@@ -29,22 +29,22 @@ fn promises_hold_with_account_state_for_every_seed() {
 }
 
 #[test]
-fn an_attempt_during_a_lock_leaves_the_earlier_failure_in_place() {
+fn an_attempt_during_a_lockout_leaves_the_earlier_cached_failure_in_place() {
     run_without_limit(20_261_225_904_315, None).unwrap();
 }
 
 #[test]
-fn the_model_knows_that_two_changes_in_one_second_look_like_one() {
+fn the_simulation_allows_for_two_password_changes_in_one_second_looking_like_one() {
     run_without_limit(20_261_226_089_198, None).unwrap();
 }
 
 #[test]
-fn a_later_failure_does_not_keep_a_restored_password_cached() {
+fn a_later_failure_does_not_keep_a_password_cached_as_incorrect_after_it_is_set_again() {
     run(20_270_104_079_572, None).unwrap();
 }
 
 #[test]
-fn the_model_knows_that_a_second_change_can_reach_a_replica_while_its_answer_is_in_flight() {
+fn the_simulation_allows_for_a_second_password_change_reaching_a_replica_while_its_answer_is_in_flight() {
     run(20_270_104_099_758, None).unwrap();
 }
 
@@ -59,31 +59,31 @@ fn a_password_that_is_set_again_may_be_throttled_until_a_replica_has_caught_up()
 }
 
 #[test]
-fn a_member_repeats_a_throttling_decision_even_before_the_first_client_has_its_answer() {
+fn a_member_throttles_a_repeated_bind_in_the_same_way_even_before_the_first_client_has_its_answer() {
     run_without_limit(20_261_229_615_743, None).unwrap();
 }
 
 #[test]
-fn guessing_is_limited_while_a_replica_lags_behind_a_change() {
+fn guessing_is_limited_while_a_replica_lags_behind_a_password_change() {
     for seed in [232, 364, 937, 2_188] {
         run(seed, None).unwrap();
     }
 }
 
 #[test]
-fn a_phone_is_not_blocked_for_reaching_a_replica_that_lags_behind_a_change() {
+fn a_phone_is_not_blocked_for_reaching_a_replica_that_lags_behind_a_password_change() {
     run(20_261_230_804_706, None).unwrap();
 }
 
 #[test]
-fn no_source_is_blocked_for_failures_that_a_login_cleared_before_a_read_showed_them() {
+fn no_source_is_blocked_for_failures_that_a_login_cleared_before_an_account_read_showed_them() {
     for seed in [20_261_230_826_170, 20_261_230_838_111] {
         run(seed, None).unwrap();
     }
 }
 
 #[test]
-fn the_model_keeps_the_binds_of_a_member_serialized_when_a_partition_ends() {
+fn the_simulation_keeps_the_binds_of_a_member_serialized_when_a_partition_ends() {
     run(20_261_230_835_233, None).unwrap();
 }
 
@@ -101,42 +101,42 @@ fn explain_knows_of_concurrent_logins_that_locked_their_account() {
 }
 
 #[test]
-fn the_model_knows_that_a_former_password_is_stale_when_it_is_set_again() {
+fn the_simulation_allows_for_a_former_password_counting_as_stale_when_it_is_set_again() {
     run(20_261_230_714_949, None).unwrap();
 }
 
 #[test]
-fn guesses_that_were_still_reading_the_account_of_an_unseen_name_are_not_overtaken() {
+fn guesses_under_a_new_name_are_not_overtaken_while_they_wait_for_their_account_read() {
     run(20_261_231_402_693, None).unwrap();
 }
 
 #[test]
-fn a_rejection_for_a_lockout_that_ends_before_the_read_is_cached_for_its_ttl() {
+fn a_rejection_for_a_lockout_that_ends_before_the_account_read_is_cached_for_its_ttl() {
     run(20_261_231_404_406, None).unwrap();
 }
 
 #[test]
-fn a_failure_from_before_a_change_is_not_mistaken_for_a_throttled_password() {
+fn a_failure_from_before_a_password_change_is_not_mistaken_for_a_throttled_password() {
     run(20_261_230_876_533, None).unwrap();
 }
 
 #[test]
-fn a_former_password_is_tried_after_its_ttl_if_a_change_did_not_show() {
+fn a_former_password_is_forwarded_after_its_ttl_if_the_directory_did_not_show_a_password_change() {
     run(20_261_230_847_168, None).unwrap();
 }
 
 #[test]
-fn a_password_that_logged_in_without_a_read_is_not_known_good_after_a_change() {
+fn a_password_that_logged_in_without_an_account_read_is_not_assumed_correct_after_a_password_change() {
     run(20_261_231_009_854, None).unwrap();
 }
 
 #[test]
-fn a_former_password_is_not_known_good_while_its_account_cannot_be_read() {
+fn a_former_password_is_not_assumed_correct_while_its_account_cannot_be_read() {
     run(20_261_231_055_758, None).unwrap();
 }
 
 #[test]
-fn a_throttled_guess_at_a_locked_account_does_not_count_as_checked() {
+fn a_throttled_guess_at_a_locked_account_does_not_count_as_a_password_that_the_attacker_has_tested() {
     for seed in [20_261_231_083_242, 20_270_104_002_088] {
         run(seed, None).unwrap();
     }
@@ -148,38 +148,38 @@ fn the_correct_password_alone_blocks_no_source_after_a_lockout_has_ended() {
 }
 
 #[test]
-fn the_model_knows_that_no_read_shows_the_reset_of_an_empty_counter() {
+fn the_simulation_allows_for_no_account_read_showing_the_reset_of_a_failure_count_of_zero() {
     run(20_261_231_151_713, None).unwrap();
 }
 
 #[test]
-fn the_model_knows_that_a_restored_password_is_stale_under_the_name_where_it_failed() {
+fn the_simulation_allows_for_a_password_that_is_set_again_being_stale_under_the_name_where_it_failed() {
     run(20_261_231_175_419, None).unwrap();
 }
 
 #[test]
-fn a_burst_of_guesses_locks_no_account_long_after_a_failed_read() {
+fn a_burst_of_guesses_locks_no_account_long_after_a_failed_account_read() {
     run(20_261_231_213_842, None).unwrap();
 }
 
 #[test]
-fn the_model_knows_that_the_right_password_can_begin_a_prevented_lock() {
+fn the_simulation_allows_for_a_throttled_correct_password_starting_a_prevented_lockout() {
     run(20_261_231_207_585, None).unwrap();
 }
 
 #[test]
-fn the_model_keeps_the_count_of_a_recent_read_when_a_new_window_begins() {
+fn the_simulation_keeps_a_recently_read_failure_count_when_a_new_observation_window_begins() {
     run(20_270_101_034_668, None).unwrap();
 }
 
 #[test]
-fn the_latest_login_is_not_throttled_at_a_replica_that_has_no_change_yet() {
+fn the_password_that_last_logged_in_is_not_throttled_at_a_replica_that_lacks_the_password_change() {
     run(20_270_102_019_194, None).unwrap();
 }
 
 #[test]
 fn the_failure_of_a_phone_with_an_old_password_does_not_excuse_a_later_lockout() {
-    // Few seeds have a change during the guesses, and this is the first of them.
+    // Few seeds have a password change during the guesses. The range starts at the first one that does.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());
     assert!(found.unwrap().what.contains("locks the account"));
 }
@@ -212,7 +212,8 @@ mod slow {
             Fault::SoftLockoutIsNotAsked,
             Fault::RestartIsNotTold,
         ] {
-            // An attacker who is blocked early would rarely trigger these faults.
+            // Run without a guess limit, because an attacker who is blocked early would rarely trigger these injected
+            // bugs.
             must_be_found(fault, run_without_limit);
         }
     }

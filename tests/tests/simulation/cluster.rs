@@ -1,11 +1,11 @@
-//! A cluster, in a network that breaks.
+//! Simulates a cluster in an unreliable network.
 
 use bindproxy_tests::simulation::cluster::{Fault, run, run_with_state_files};
 use bindproxy_tests::simulation::{Report, Violation};
 
 use super::{EVENTFUL_SEEDS, run_first_seeds};
 
-/// Runs in which nothing of interest happens would prove nothing.
+/// Asserts that the simulation runs contained the events of interest, because they would otherwise prove nothing.
 fn is_eventful(sum: &Report) {
     if sum.seeds < EVENTFUL_SEEDS {
         return;
@@ -21,7 +21,8 @@ fn is_eventful(sum: &Report) {
     each(sum.right_refused, 20);
     each(sum.acknowledged, 20);
     each(sum.agreed, 20);
-    // Each of these happens in about one of 170 runs, so a higher floor or fewer seeds would fail by chance.
+    // Each of the events below happens in about one of 170 runs, so a higher required count or fewer seeds would fail
+    // by chance.
     if sum.seeds >= 4_000 {
         each(sum.jumped, 500);
         each(sum.suspect, 500);
@@ -51,7 +52,7 @@ fn binds_at_members_with_different_hashing_keys_do_not_wait_for_each_other_forev
 }
 
 #[test]
-fn a_late_answer_under_one_key_does_not_remove_a_newer_failure_under_the_other() {
+fn a_late_answer_under_one_hashing_key_does_not_remove_a_newer_failure_under_the_other() {
     run(20_261_225_907_027, None).unwrap();
 }
 
@@ -61,62 +62,62 @@ fn gossip_may_be_late_just_after_a_partition_even_if_a_queue_has_overflowed_sinc
 }
 
 #[test]
-fn no_bind_waits_at_the_coordinator_for_an_attempt_that_its_member_knows_is_outdated() {
+fn no_bind_waits_at_the_coordinating_member_for_a_forwarded_bind_that_its_own_member_knows_is_outdated() {
     run(20_261_226_907_794, None).unwrap();
 }
 
 #[test]
-fn no_bind_joins_an_attempt_from_before_a_purge_although_its_password_has_succeeded_since() {
+fn no_bind_shares_the_answer_to_one_from_before_a_cache_clear_although_its_password_has_since_worked() {
     run(20_261_228_002_685, None).unwrap();
 }
 
 #[test]
-fn no_bind_gets_an_outdated_answer_via_a_bind_waiting_at_the_coordinator_before_a_purge() {
+fn no_bind_gets_an_outdated_answer_via_a_bind_that_waited_at_the_coordinator_before_a_cache_clear() {
     run(20_261_229_635_427, None).unwrap();
 }
 
 #[test]
-fn a_coordinator_is_not_skipped_because_a_bind_has_ended_before_its_reply() {
+fn a_coordinating_member_is_not_skipped_because_a_bind_has_ended_before_its_reply() {
     run(20_261_229_649_453, None).unwrap();
 }
 
 #[test]
-fn each_member_may_try_a_password_while_its_coordinator_and_the_next_one_are_both_silent() {
+fn each_member_may_forward_a_password_while_its_coordinating_member_and_the_next_one_are_both_silent() {
     run(20_261_230_029_768, None).unwrap();
 }
 
 #[test]
-fn a_change_through_a_member_without_the_new_key_invalidates_the_failures_under_that_key() {
+fn a_password_change_through_a_member_without_the_new_hashing_key_clears_the_failures_under_that_key() {
     run(20_261_230_031_875, None).unwrap();
 }
 
 #[test]
-fn a_member_may_join_by_copying_from_one_that_is_not_yet_ready() {
+fn a_member_may_join_by_copying_the_cache_of_one_that_is_not_yet_ready() {
     run(20_261_230_042_678, None).unwrap();
 }
 
 #[test]
-fn a_member_may_join_by_copying_from_one_that_then_exits() {
+fn a_member_may_join_by_copying_the_cache_of_one_that_then_exits() {
     run(20_261_227_029_300, None).unwrap();
 }
 
 #[test]
-fn a_member_that_finds_only_one_that_is_leaving_copies_from_it() {
+fn a_joining_member_that_finds_only_a_departing_one_copies_its_cache() {
     run(20_270_101_602_050, None).unwrap();
 }
 
 #[test]
-fn a_pause_that_breaks_no_link_triggers_no_anti_entropy() {
+fn a_paused_member_whose_connections_survive_triggers_no_cache_comparison() {
     run(20_261_227_014_683, None).unwrap();
 }
 
 #[test]
-fn members_converge_although_their_first_anti_entropy_rounds_miss_each_other() {
+fn members_converge_although_their_first_periodic_cache_comparisons_miss_each_other() {
     run(20_261_227_009_734, None).unwrap();
 }
 
 #[test]
-fn a_password_may_be_tried_twice_when_its_silent_coordinator_is_given_up() {
+fn a_password_may_be_forwarded_twice_when_its_silent_coordinating_member_is_declared_dead() {
     run(20_261_231_083_421, None).unwrap();
 }
 
@@ -126,19 +127,19 @@ fn a_duplicate_message_about_a_cleared_failure_does_not_count_as_slow_gossip() {
 }
 
 #[test]
-fn an_extra_attempt_at_one_member_does_not_count_as_a_disagreement() {
+fn an_extra_forwarded_bind_at_one_member_does_not_count_as_a_disagreement_between_members() {
     for seed in [20_261_231_414_106, 20_261_231_004_345] {
         run_with_state_files(seed, None).unwrap();
     }
 }
 
 #[test]
-fn a_repair_may_wait_behind_an_anti_entropy_comparison_with_a_silent_member() {
+fn repairing_a_members_cache_may_wait_behind_a_cache_comparison_with_a_silent_member() {
     run_with_state_files(20_261_231_414_077, None).unwrap();
 }
 
 #[test]
-fn facts_that_were_dropped_from_an_anti_entropy_reply_are_repaired() {
+fn cache_entries_that_were_dropped_from_a_reply_in_a_cache_comparison_are_repaired() {
     run_with_state_files(20_261_231_428_308, None).unwrap();
 }
 
@@ -153,7 +154,7 @@ fn a_failure_may_outlast_its_ttl_at_the_last_member_if_that_was_frozen_while_it_
 }
 
 #[test]
-fn giving_up_a_crashed_member_triggers_no_anti_entropy_with_its_successor() {
+fn declaring_a_crashed_member_dead_triggers_no_cache_comparison_with_its_replacement() {
     run_with_state_files(20_270_102_005_822, None).unwrap();
 }
 
@@ -179,7 +180,7 @@ mod slow {
         has_restarts(&run_other_seeds(500, |seed| run_with_state_files(seed, None)));
     }
 
-    /// Tries seeds until one detects the injected fault.
+    /// Tries seeds until a simulation run detects the injected bug.
     fn is_found(fault: Fault, run: fn(u64, Option<Fault>) -> Result<Report, Violation>) {
         let found = (0..2_000).find_map(|seed| run(seed, Some(fault)).err());
         let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));

@@ -20,7 +20,7 @@ use bindproxy_tests::simulation::{Report, Violation};
 /// The minimum number of cores of a test machine.
 const THREADS: usize = 2;
 const FIRST_SEEDS: u64 = 50;
-/// Fewer runs may lack a rare event.
+/// With fewer simulation runs than this, a rare event may not occur at all.
 const EVENTFUL_SEEDS: u64 = 300;
 
 type Run = fn(u64) -> Result<Report, Violation>;
@@ -57,7 +57,8 @@ fn run_unless_seeds_are_chosen(fixed: Range<u64>, run: Run) -> Report {
     if chosen_seeds().is_some() { Report::default() } else { run_all(fixed, run) }
 }
 
-/// Runs seeds on two threads, up to the first violation; past it if `BINDPROXY_SIMULATION_ALL` is set.
+/// Runs seeds on two threads until a guarantee is violated. If `BINDPROXY_SIMULATION_ALL` is set, continues past
+/// violations.
 fn run_all(seeds: Range<u64>, run: Run) -> Report {
     println!("seeds {} to {}", seeds.start, seeds.end - 1);
     let goes_on = number("BINDPROXY_SIMULATION_ALL").is_some();

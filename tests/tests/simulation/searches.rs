@@ -17,7 +17,7 @@ mod slow {
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn guarantees_hold_for_the_remaining_fixed_seeds() {
         let sum = run_other_seeds(FIRST_SEEDS + EVENTFUL_SEEDS, |seed| run(seed, None));
-        // Runs in which nothing of interest happens would prove nothing.
+        // Check that the simulation runs contained the events of interest, because they would otherwise prove nothing.
         let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];
         assert!(sum.seeds < EVENTFUL_SEEDS || counts.iter().all(|&count| count > sum.seeds), "{sum:?}");
     }

@@ -5,10 +5,11 @@ use bindproxy_tests::simulation::cluster::{Fault, run_single_pod as run};
 
 use super::{EVENTFUL_SEEDS, run_chosen_seeds_or};
 
-/// A run lasts for hours of virtual time. The first seeds of the cluster have some with one member too.
+/// Few seeds suffice for the quick test: each run lasts hours of virtual time, and some of the cluster simulation's
+/// first seeds also have a single member.
 const QUICK_SEEDS: u64 = 20;
 
-/// Runs in which nothing of interest happens would prove nothing.
+/// Asserts that the simulation runs contained the events of interest, because they would otherwise prove nothing.
 fn is_eventful(sum: &Report) {
     if sum.seeds < EVENTFUL_SEEDS {
         return;
@@ -34,12 +35,12 @@ fn promises_hold_at_a_single_pod_for_every_seed() {
 }
 
 #[test]
-fn a_key_rotation_allows_no_second_purge_of_the_other_passwords() {
+fn a_key_rotation_does_not_let_a_names_other_cached_failures_be_cleared_a_second_time() {
     run(150_998, None).unwrap();
 }
 
 #[test]
-fn a_bind_that_waited_through_a_key_rotation_joins_an_attempt_under_the_new_key() {
+fn a_bind_that_waited_through_a_key_rotation_shares_the_answer_to_an_identical_bind_under_the_new_key() {
     run(1_204, None).unwrap();
     run(3_312, None).unwrap();
 }
@@ -66,22 +67,22 @@ fn a_bind_that_comes_just_before_a_password_change_may_share_an_answer_from_befo
 }
 
 #[test]
-fn a_success_from_before_a_password_change_does_not_count_under_a_key_that_came_after_it() {
+fn a_success_from_before_a_password_change_is_not_recorded_under_a_hashing_key_added_after_it() {
     run(20_261_229_007_559, None).unwrap();
 }
 
 #[test]
-fn a_failure_that_is_known_under_the_other_key_does_not_double_its_ttl() {
+fn a_failure_that_is_already_cached_under_the_other_hashing_key_does_not_double_its_ttl() {
     run(20_261_229_032_953, None).unwrap();
 }
 
 #[test]
-fn a_later_success_does_not_make_a_success_from_before_a_purge_count() {
+fn a_later_success_does_not_revive_a_success_from_before_the_names_cache_was_cleared() {
     run(20_261_229_029_635, None).unwrap();
 }
 
 #[test]
-fn either_of_two_passwords_that_succeed_in_one_millisecond_may_be_the_last_known_good() {
+fn either_of_two_passwords_that_succeed_in_one_millisecond_may_count_as_the_last_that_worked() {
     run(20_261_231_415_285, None).unwrap();
 }
 

@@ -1,4 +1,5 @@
-//! What the page says about a block, including after a restart and after the help desk clears it.
+//! What the status page says about a source that soft lockout has blocked, including after a restart and after the help
+//! desk unblocks it.
 
 use bindproxy_tests::browser::TAB;
 use bindproxy_tests::guessing::{ATTACKER, RIGHT, assert_blocked, guess, login_from, try_twice};
@@ -10,7 +11,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::desk::{Desk, LOGIN, fetch, site};
 
 #[test]
-fn a_restart_hides_no_block_and_the_device_list_says_when_its_counts_began() {
+fn a_restart_hides_no_blocked_source_and_the_device_list_says_when_its_counts_began() {
     let (site, alice) = site();
     site.set_policy(&[("pwdLockoutDuration", "86400")]);
     let files = Scratch::new("restart");
@@ -36,7 +37,7 @@ fn a_restart_hides_no_block_and_the_device_list_says_when_its_counts_began() {
 }
 
 #[test]
-fn the_result_of_clearing_agrees_with_the_next_login_and_a_page_reload_clears_nothing() {
+fn the_result_shown_for_a_flush_agrees_with_the_next_login_and_a_page_reload_flushes_nothing() {
     let (site, alice) = site();
     let desk = Desk::open(site.soft_lockout(""), "");
     let front = desk.proxy.endpoint();
@@ -85,7 +86,7 @@ fn a_resubmitted_form_takes_effect_once_and_shows_the_same_result() {
 }
 
 #[test]
-fn a_clear_request_after_the_session_has_ended_is_not_dropped_silently() {
+fn a_flush_request_after_the_session_has_ended_is_not_dropped_silently() {
     let (site, alice) = site();
     let desk = Desk::open(site.soft_lockout(""), LOGIN);
     guess(&desk.proxy.endpoint(), &alice, 0..40);

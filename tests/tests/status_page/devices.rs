@@ -51,7 +51,8 @@ fn a_password_that_was_tried_before_it_was_set_is_not_reported_as_a_device() {
         let dn = site.add_account(user);
         earlier.iter().chain(&["new"; 3]).for_each(|password| assert_eq!(login(&front, &dn, password), 49));
         front::replace(&mut site.slapd.admin(), &dn, &[("userPassword", "new")]);
-        // An attempt that the cache rejects would add to the counts.
+        // Poll `explain` instead of logging in, because an attempt that the cache rejects would add to the failure
+        // statistics.
         let is_forwarded = || desk.run(&["explain", user]).contains("every password is forwarded");
         wait::until_true("the change to show", PATIENCE, is_forwarded);
         assert_eq!(login(&front, &dn, "new"), 0);
@@ -73,8 +74,8 @@ fn a_password_that_was_tried_before_it_was_set_is_not_reported_as_a_device() {
 #[test]
 fn a_lockout_caused_by_a_phone_and_by_failures_that_bypass_the_proxy_names_both_causes() {
     let (site, _) = site();
-    // If shadow mode forwards the password of the last login eight times at once, no read shows the earlier failure
-    // count.
+    // If shadow mode forwards the password of the last login eight times at once, no account read shows the failure
+    // count from before these binds.
     let cases = [(false, 1), (false, 8), (true, 1), (true, 8)];
     for (mode, cases) in [("Enforce", &cases[..]), ("Shadow", &cases[..3])] {
         let desk = Desk::open(reading(&site.slapd).section("cache", &format!("mode: {mode}")), "");

@@ -1,4 +1,4 @@
-//! The page sends the help desk to the places that check passwords without the proxy.
+//! The status page points the help desk to the systems that check passwords without the proxy.
 
 use bindproxy_tests::browser::{Browser, ENTER, TAB};
 use bindproxy_tests::stale_device::login;
@@ -6,7 +6,7 @@ use bindproxy_tests::stale_device::login;
 use crate::Fixture;
 
 #[test]
-fn a_signed_in_viewer_sees_both_failure_counts_and_the_other_places_to_check() {
+fn a_signed_in_viewer_sees_the_directorys_and_the_proxys_failure_counts_and_other_systems_to_check() {
     let fixture = Fixture::open("elsewhere");
     let browser = Browser::start();
     let dn = fixture.slapd.add_user_with("amoreau", "right", &[("displayName", "Alice Moreau")]);

@@ -24,7 +24,7 @@ fn sign_in_lookup_and_flush_work_with_the_keyboard_alone() {
 
     browser.open(&fixture.url("/status"));
     browser.wait_for_autofocus();
-    // A part of the name, from which the button below must still lead to the account.
+    // Type only part of the name. The flush button that is used below must still act on the right account.
     browser.press(&format!(" lice-keyboard{ENTER}"));
     browser.wait_for_title("alice-keyboard can log in. One device still sends an old password.");
     assert!(!browser.source().contains(OLD_PASSWORD));

@@ -7,7 +7,7 @@ use bindproxy_tests::guessing::RIGHT;
 use crate::desk::{Desk, LOGIN, site};
 
 #[test]
-fn a_user_who_matches_only_one_word_is_only_suggested() {
+fn a_user_who_matches_only_one_word_of_the_search_is_only_suggested() {
     let (site, _) = site();
     let bob = site.add_account("bob");
     front::replace(&mut site.slapd.admin(), &bob, &[("cn", "Bob Stone")]);

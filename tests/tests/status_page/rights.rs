@@ -54,7 +54,7 @@ fn an_incorrect_password_costs_one_failure_and_accounts_without_access_cost_none
         assert!(status == 403 && answer.contains("That did not work."), "{answer}");
     }
     assert_eq!(fixture.slapd.failures(&viewer), 1);
-    // An account that may not see the page is not tried, with whatever password.
+    // If an account may not see the page, its password is not sent to the directory, whatever it is.
     for password in ["right", "wrong", ""] {
         assert_eq!(visitor.sign_in("stranger-guesses", password).0, 403);
     }
@@ -62,7 +62,7 @@ fn an_incorrect_password_costs_one_failure_and_accounts_without_access_cost_none
     assert_eq!(visitor.sign_in("viewer-guesses", "").0, 403, "that would be an anonymous bind");
     assert_eq!(visitor.sign_in("viewer-guesses", "right").0, 303);
 
-    // A group that somebody has left does not let them in any more.
+    // A user who has left the permitted group can no longer sign in.
     fixture.slapd.modify(&viewer, &[(bindproxy_tests::request::Change::Replace, "title", &[b"clerk"])]);
     assert_eq!(visitor.ask("/status", &[], &[]).0, 403);
     assert_eq!(visitor.ask("/status", &[], &[]).0, 303, "another account can sign in");
@@ -85,7 +85,7 @@ fn a_trusted_reverse_proxy_signs_users_in_by_a_header() {
 }
 
 #[test]
-fn without_a_login_only_this_host_may_use_the_page() {
+fn without_a_configured_login_only_localhost_may_use_the_page() {
     let fixture = Fixture::with("local", "");
     let visitor = Visitor::new(&fixture);
     assert_eq!(visitor.ask("/status?name=alice-local", &[], &[]).0, 200);

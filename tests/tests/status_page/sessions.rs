@@ -8,7 +8,7 @@ use bindproxy_tests::test_directory::TestDirectory as _;
 use crate::Fixture;
 use crate::visitor::Visitor;
 
-/// The lock of an administrator, which is OpenLDAP's way to disable an account.
+/// An administrative lock, which is OpenLDAP's way to disable an account.
 const DISABLED: (Change, &str, &[&[u8]]) = (Change::Replace, "pwdAccountLockedTime", &[b"000001010000Z"]);
 
 /// Adds a user who may flush. The password was set an hour ago, because slapd dates changes by the second.
@@ -62,7 +62,7 @@ fn a_new_account_with_the_same_name_does_not_inherit_the_session() {
 }
 
 #[test]
-fn a_session_outlasts_a_lock_an_edit_and_an_outage() {
+fn a_session_outlasts_an_account_lockout_an_edit_of_the_entry_and_a_directory_outage() {
     let fixture = Fixture::open("lasting");
     let (slapd, dn) = (fixture.slapd, add_administrator(fixture.slapd, "lasting"));
     let visitor = Visitor::signed_in(&fixture, "lasting");

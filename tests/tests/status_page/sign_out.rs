@@ -69,7 +69,8 @@ fn a_restart_with_a_state_file_revives_no_session() {
     let mut desk = Desk::open(site.soft_lockout("").section("cache", &cache), LOGIN);
     desk.sign_in();
     let ended = desk.browser.cookies();
-    // From the search field of the first page, the Tab key would take the focus out of the window.
+    // Open a result page first. From the search field of the start page, the Tab key would move the focus out of the
+    // window.
     desk.read("/status?name=alice");
     desk.click("Sign out", "Sign in");
     desk.sign_in();

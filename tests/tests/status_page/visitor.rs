@@ -37,7 +37,7 @@ impl<'d> Visitor<'d> {
         (status, answer)
     }
 
-    /// The token in the form of a page.
+    /// Returns the hidden token in the form on a page.
     pub(crate) fn token(&self, path: &str) -> String {
         let (_, page) = self.ask(path, &[], &[]);
         let (_, rest) = page.split_once("name=\"token\" value=\"").unwrap_or_else(|| panic!("no form in {page}"));

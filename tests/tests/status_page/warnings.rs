@@ -6,7 +6,7 @@ use crate::Fixture;
 use crate::visitor::Visitor;
 
 #[test]
-fn a_full_table_of_names_is_shown_with_its_fix() {
+fn the_page_warns_of_a_full_cache_and_says_to_raise_max_entries() {
     let fixture = Fixture::open("warned");
     let visitor = Visitor::signed_in(&fixture, "viewer-warned");
     let is_warned = || visitor.ask("/status", &[], &[]).1.contains("raise cache.maxEntries");

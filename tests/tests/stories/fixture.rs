@@ -1,4 +1,4 @@
-//! One account with proxies of its own, and what people do to it.
+//! A test account with its own proxies, and the actions that users, administrators, and attackers take on it.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) const NO_ANSWER: u32 = u32::MAX;
 /// After this time, a password change no longer counts as recent, and the proxies have seen it.
 pub(crate) const SETTLED: Duration = Duration::from_millis(3_600);
 
-/// The name, member, and source that a client uses. The indexes of names and members wrap around.
+/// The bind name, cluster member, and source address that a client uses. The indexes of names and members wrap around.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Way {
     pub(crate) name: usize,
@@ -32,7 +32,7 @@ pub(crate) struct Way {
 }
 
 impl Way {
-    /// Returns the way whose name and member come the given number of places later.
+    /// Returns a copy whose bind name and member indexes are advanced by `places`.
     pub(crate) fn after(self, places: usize) -> Self {
         Self { name: self.name + places, member: self.member + places, ..self }
     }
@@ -57,19 +57,20 @@ pub(crate) struct Fixture<'d> {
 }
 
 impl<'d> Fixture<'d> {
-    /// The account has had [`FIRST_PASSWORD`] for [`SETTLED`], and no proxy has seen the account. The proxies have
-    /// discovered the directory's policy.
+    /// Sets up an account and its proxies. On return, the account has had [`FIRST_PASSWORD`] for [`SETTLED`], no proxy
+    /// has seen the account, and the proxies have discovered the directory's policy.
     pub(crate) fn set(directory: &'d dyn Directory, user: &str, setup: Setup) -> Self {
         let mut admin = directory.admin();
         directory.add_user(&mut admin, user, "initial", setup.is_own_policy.then_some(setup.policy));
         let names = directory.names(&mut admin, user);
-        // Some directories show the time of a change only after the first one.
+        // Some directories show a password change time only after the first change.
         assert_eq!(admin.ask(&directory.new_password(&names[0], None, FIRST_PASSWORD)).code(), 0);
         let tap = Arc::new(Tap::new(directory.administrator().0));
         let taps: Vec<_> = directory.servers().into_iter().map(|server| Front::before(server, tap.clone())).collect();
         let mut servers: Vec<_> = taps.iter().map(Front::endpoint).collect();
         let has_one_address = setup.has_one_address && servers.len() > 1;
-        // Only the proxies know the failures at all controllers, so the manual requires a state file.
+        // With several controllers behind one address, only the proxies know the total of an account's failures, so the
+        // manual requires a state file.
         let has_state_file = setup.has_state_file || (has_one_address && setup.members == 1);
         let setup = Setup { has_one_address, has_state_file, ..setup };
         let balancer = setup.has_one_address.then(|| Forwarder::start(servers[1].socket_address()));
@@ -138,20 +139,22 @@ impl<'d> Fixture<'d> {
         logins
     }
 
-    /// Tries a password for names that are not the account's. These binds are removed from the tap's record.
+    /// Tries a password for names that are not the account's. These binds are removed from the record of binds that
+    /// reached the directory.
     pub(crate) fn spray(&self, way: Way, password: &str) {
         let mut attacker = self.connect(Way { source: 100, ..way });
         for number in 0..SPRAYED_NAMES {
             let name = self.directory.dn(&format!("{}-{password}-{number}", self.user));
             assert_eq!(attacker.bind(&name, password), 49, "{name}");
         }
-        // See `login_and_read`.
+        // The proxy answers this bind only after any account read that the previous bind left pending. See
+        // `login_and_read`.
         attacker.try_bind("", "");
         self.tap.take();
     }
 
-    /// Lets a bind of another account fail at each member, as it soon does at any site. These binds are removed from
-    /// the tap's record.
+    /// Lets a bind of another account fail at each member, so that the member can measure the directory's clock offset,
+    /// as it soon would at any site. These binds are removed from the record of binds that reached the directory.
     pub(crate) fn let_members_measure_the_clock(&self) {
         for member in (0..self.setup.members).filter(|_| self.directory.has_wrong_clock()) {
             wait::until_true("a measurement of the clock", PATIENCE * 15, || self.measure_clock(member));
@@ -191,7 +194,7 @@ impl<'d> Fixture<'d> {
     }
 
     /// Tries a password under the DN while the account is renamed, and returns how long that took. The bind is removed
-    /// from the tap's record.
+    /// from the record of binds that reached the directory.
     pub(crate) fn login_while_renamed(&self, way: Way, password: &str) -> Span {
         let (rdn, parent) = self.dn().split_once(',').unwrap();
         let (other, mut admin) = (format!("{rdn}-x"), self.admin.lock());
@@ -204,7 +207,7 @@ impl<'d> Fixture<'d> {
     }
 
     /// Lets three other accounts log in, deletes them, and lets them try again. Returns false if a proxy was too slow
-    /// to see why they fail. These binds are removed from the tap's record.
+    /// to see why they fail. These binds are removed from the record of binds that reached the directory.
     pub(crate) fn let_others_leave(&self, way: Way) -> bool {
         let (users, mut admin) = (["a", "b", "c"].map(|letter| format!("{}{letter}x", self.user)), self.admin.lock());
         let login = |user: &String| self.login_and_read(way, &self.directory.dn(user), user);
@@ -242,7 +245,7 @@ impl<'d> Fixture<'d> {
     }
 }
 
-/// A long run must not fill the directory with policies.
+/// Removes the account's entries, so that a long test run does not fill the directory with password policies.
 impl Drop for Fixture<'_> {
     fn drop(&mut self) {
         for dn in self.directory.entries(&self.user).iter().filter(|_| !std::thread::panicking()) {

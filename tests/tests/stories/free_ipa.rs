@@ -1,4 +1,4 @@
-//! What the proxy reads of FreeIPA. The scripted plugin's own answer is the oracle.
+//! What the proxy reads from FreeIPA. The tests compare it with the answer of the scripted FreeIPA lockout plugin.
 
 use bindproxy_tests::free_ipa::{FreeIpa, LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES, time_after};
 use bindproxy_tests::front;
@@ -22,7 +22,7 @@ fn add_account(ipa: &FreeIpa, name: &str) -> String {
 }
 
 #[test]
-fn guesses_under_both_names_leave_the_account_unlocked() {
+fn guesses_under_both_names_of_an_account_leave_it_unlocked() {
     let ipa = FreeIpa::shared();
     let dn = add_account(ipa, "two-trees");
     let reading = reading(ipa, "two-trees-reader", &[LOGIN_ATTRIBUTES, POLICY_ATTRIBUTES]);

@@ -1,4 +1,4 @@
-//! Expired passwords at FreeIPA, which counts each refusal of them.
+//! Expired passwords in FreeIPA, which counts each rejection of an expired password as a failure.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -52,7 +52,7 @@ impl Account {
     }
 
     fn failures(&self) -> usize {
-        // Longer than the plugin may be late.
+        // Wait for longer than FreeIPA's lockout plugin may take to update the failure count.
         sleep(Duration::from_millis(30));
         self.ipa.failures(&self.dn)
     }
@@ -79,7 +79,7 @@ fn without_the_proxy_an_old_password_uses_up_the_grace_logins_and_locks_the_acco
     let ipa = FreeIpa::shared();
     let account = Account::add(ipa, "grace-direct", 2);
     account.reset();
-    // A reset unlocks, and FreeIPA ignores failures that have the same second.
+    // A password reset unlocks the account, and FreeIPA ignores failures from the same second as the unlock.
     sleep(PAUSE);
     for (password, code, left) in [("new", SUCCESS, 1), ("right", INVALID_CREDENTIALS, 0)] {
         let answer = account.bind(&ipa.endpoint(), password);
@@ -149,7 +149,7 @@ fn a_correct_but_expired_password_gets_the_expiry_message_until_the_expiry_is_li
 }
 
 #[test]
-fn guesses_at_an_expired_account_keep_to_the_budget_and_its_expiry_leaks_to_no_other_user() {
+fn guesses_at_an_expired_account_stay_within_the_soft_lockout_limit_and_its_expiry_affects_no_other() {
     let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-guessed-reader", &files).section("softLockout", ""));
@@ -169,7 +169,7 @@ fn guesses_at_an_expired_account_keep_to_the_budget_and_its_expiry_leaks_to_no_o
 }
 
 #[test]
-fn explain_blames_an_expired_password_only_under_a_grace_limit() {
+fn explain_blames_an_expired_password_only_if_grace_logins_are_limited() {
     let ipa = FreeIpa::shared();
     let files = Scratch::new("grace");
     let proxy = guessing::start(&with_directory(ipa, "grace-explained-reader", &files));

@@ -1,4 +1,4 @@
-//! The guarantees about accounts, at every directory, tested in seeded and in hand-written stories.
+//! The guarantees about accounts, tested with every directory in random (seeded) and hand-written scenarios.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking with a message")]
 

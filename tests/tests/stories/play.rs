@@ -1,4 +1,4 @@
-//! Runs a story, queries the directory after each step, and has the oracle check the result.
+//! Runs a scenario, queries the directory after each step, and checks the result against the guarantees.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,19 +26,19 @@ const SPRAYED: &str = "sprayed-guess";
 /// blocked individually.
 const MANY_SOURCES: Range<usize> = 50..190;
 
-/// Statistics of the stories in which all guarantees held.
+/// Statistics of the scenarios in which all guarantees held.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Played {
-    /// Most rules of the oracle excuse a slow login.
+    /// How many logins were really checked, since most of the checks make an exception for a slow login.
     pub(crate) coverage: Coverage,
     pub(crate) logins: usize,
-    /// The guesses of attacks that are known to have been checked.
+    /// The number of guesses that attackers are known to have tested.
     pub(crate) checked: usize,
-    /// The number of rejections of the correct password that only the guess limit excuses.
+    /// The number of rejections of the correct password that are justified only by the guess limit.
     pub(crate) blocked: usize,
 }
 
-/// The error has the promise that was broken and what happened before.
+/// Runs a scenario. The error names the violated guarantee, and lists what happened before.
 pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story) -> Result<Played, String> {
     let passwords = vec!["initial".to_owned(), FIRST_PASSWORD.to_owned()];
     let fixture = Fixture::set(directory, user, story.setup.clone());
@@ -77,7 +77,8 @@ pub(crate) fn play(directory: &'static dyn Directory, user: &str, story: &Story)
 struct Play {
     fixture: Fixture<'static>,
     history: History,
-    /// Behind one address, a client that stays makes the proxy connect to another server.
+    /// Clients that stay connected. If the servers are behind one address, each such client makes the proxy open its
+    /// next connection to another server.
     staying: Vec<Connection>,
     logins: usize,
     checked: usize,
@@ -172,14 +173,16 @@ impl Play {
         &mut self,
         ServiceAccountOutage { way, has_restart, has_typing_error }: ServiceAccountOutage,
     ) -> Result<(), String> {
-        // Without a read, a login just after a change cannot be told from one just before it.
+        // Wait until the last password change is no longer recent. Without an account read, the proxy cannot tell a
+        // login just after a change from one just before it.
         let settled = self.history.changed() + SETTLED.as_secs_f64();
         thread::sleep(Duration::from_secs_f64((settled - self.fixture.tap.now()).max(0.0)));
         self.fixture.tap.take_service_account_away();
         if has_restart {
             self.event(Event::Restart, |fixture| fixture.proxies.restart(way.member));
         }
-        // The user's login has cleared the counter, so not even a proxy that knows no policy may lock the account.
+        // The user's login has cleared the directory's failure count, so not even a proxy that knows no lockout policy
+        // may lock the account.
         if self.user(way)?.is_some() && has_typing_error {
             self.step(Step::TypingError(way))?;
         }
@@ -189,7 +192,8 @@ impl Play {
     }
 
     fn attack(&mut self, Attack { way, has_many_sources, manner }: Attack) -> Result<(), String> {
-        // A sprayed password is correctly rejected without a check for an account that has never logged in.
+        // For an account that has never logged in, the proxy is right to reject a sprayed password without forwarding
+        // it.
         if self.user(Way { source: 0, ..way })?.is_none() && manner.is_sprayed() {
             return Ok(());
         }
@@ -243,8 +247,8 @@ impl Play {
         Ok(())
     }
 
-    /// Returns a number of guesses that exceeds the guess limit, even if the user's login and the end of a window add
-    /// to it.
+    /// Returns a number of guesses that exceeds the guess limit, even if the user's login and the end of an observation
+    /// window raise that limit.
     fn more_than_limit(&self) -> usize {
         let setup = &self.fixture.setup;
         let extra_guesses = setup.reserve.and(setup.guess_limit()).unwrap_or_default();
@@ -252,7 +256,8 @@ impl Play {
         (3 * of_run + extra_guesses) as usize + 2 * setup.members + 8
     }
 
-    /// A failure for which the account could not be read in time is remembered as without `directory`.
+    /// Flushes the account unless it was read in time. Without that read, a failure stays cached for its TTL, as it
+    /// does without account state tracking.
     fn flush_unless(&mut self, was_read: bool, way: Way) {
         if !was_read {
             self.event(Event::Flush, |fixture| fixture.proxies.flush(way.member, fixture.dn()));
@@ -299,7 +304,7 @@ impl Play {
         oracle::judge_rotation(&mut self.history, batch)
     }
 
-    /// Asks the proxies only after a lock.
+    /// Returns what the proxies report about their protection. They are queried only if the account has been locked.
     fn said(&self, said_safe_before: bool, counter: Counter) -> Said {
         let proxies = &self.fixture.proxies;
         Said {

@@ -1,4 +1,4 @@
-//! The proxies of one story: a single one, or the members of a cluster on the loopback network.
+//! The proxies of one scenario: a single one, or the members of a cluster on the loopback network.
 
 use bindproxy_tests::cluster::{Cluster, MemberConfig};
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -30,7 +30,7 @@ impl Proxies {
         proxies
     }
 
-    /// Takes `number` modulo the number of members, so that a story need not know how many there are.
+    /// Takes `number` modulo the number of members, so that a scenario need not know how many there are.
     pub(crate) fn member(&self, number: usize) -> &Proxy {
         &self.members[number % self.members.len()]
     }
@@ -58,7 +58,8 @@ impl Proxies {
         self.members.iter().any(|it| it.get("/api/v1/status").is_some_and(|(_, body)| body.contains("login in flight")))
     }
 
-    /// Returns how many logins were reported because more were in flight than their account has room for.
+    /// Returns how many logins the proxies reported for exceeding the number of concurrent logins that is safe for
+    /// their account.
     pub(crate) fn too_many_logins(&self) -> f64 {
         self.unprotected("too_many_logins")
     }
@@ -154,7 +155,8 @@ fn members(shared: &Configuration, setup: &Setup, files: &Scratch) -> Vec<Config
     }
     let cluster = Cluster::new(&files.join("cluster"), CLUSTER, setup.members);
     let member = |number| {
-        // Under `Lease`, a coordinator that answers late on a busy machine would cost the account an attempt.
+        // Use `Strict` coordination. In `Lease` mode, a member stops waiting for a coordinating member that answers
+        // late on a busy machine, which would cost the account an extra failure.
         let member = cluster.member(number).with_coordination("Strict");
         shared.clone().member(&MemberConfig { hash_key_file: key.clone(), ..member }, &cache)
     };

@@ -1,4 +1,5 @@
-//! The scripted directories count and lock as their models do. What fails here says nothing about the proxy.
+//! The scripted directories count failures and lock accounts like the real products that they imitate. A failure of
+//! these tests says nothing about the proxy.
 
 use bindproxy_tests::free_ipa::FreeIpa;
 use bindproxy_tests::front::{self, Entry};
@@ -11,7 +12,7 @@ use crate::directory;
 use crate::setup::{Kind, Policy};
 
 #[test]
-fn free_ipa_counts_at_the_real_entry_and_a_reset_unlocks() {
+fn the_scripted_free_ipa_counts_failures_at_the_accounts_real_entry_and_a_password_reset_unlocks() {
     let ipa = FreeIpa::shared();
     let (dn, front) = (ipa.add_user("scripted", "right"), ipa.endpoint());
     front::replace(&mut ipa.admin(), &dn, &[("krbPwdPolicyReference", &ipa.add_policy("scripted", 4, 3600, 0))]);

@@ -1,5 +1,5 @@
-//! Stories from seeds, many of them concurrently. The tests run the same seeds every time, and `make stories` runs
-//! others.
+//! Random scenarios that are generated from seeds, many of them run concurrently. The tests run the same seeds every
+//! time, and `make stories` runs others.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -79,7 +79,7 @@ fn asked(variable: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is {text:?}: write a whole number")))
 }
 
-/// Returns the seeds to play, and the time after which no further story begins.
+/// Returns the seeds to run, and the time after which no further scenario begins.
 fn seeds(usual: Range<u64>) -> (Range<u64>, Option<Duration>) {
     let time = asked("MINUTES").map(|minutes| Duration::from_secs(minutes * 60));
     let seeds = match (asked("SEED"), time) {
@@ -90,7 +90,7 @@ fn seeds(usual: Range<u64>) -> (Range<u64>, Option<Duration>) {
     (seeds, time)
 }
 
-/// As many stories run at once as there are `usual` seeds.
+/// Checks the help desk's answers in random scenarios. As many scenarios run at once as there are `usual` seeds.
 fn answers_are_true(kind: Kind, test: &str, usual: Range<u64>) {
     let directory = directory::of(kind);
     let at_once = asked("AT_ONCE").unwrap_or(usual.end - usual.start);
@@ -171,8 +171,8 @@ fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64,
             outcomes.lock().push((seed, outcome.unwrap_or_else(|_| Err("the story could not be played".to_owned()))));
         }
     };
-    // With more concurrent stories, the five directories together can starve on two cores. Samba serves one client at a
-    // time.
+    // With more concurrent scenarios, the five directories together can starve on two cores. Samba serves one client at
+    // a time.
     let at_once = match directory.kind() {
         Kind::OpenLdap => 12,
         Kind::DirectoryServer389 | Kind::FreeIpa | Kind::OpenDj => 8,
@@ -181,7 +181,7 @@ fn play_round(directory: &'static dyn Directory, seeds: Range<u64>) -> Vec<(u64,
     thread::scope(|scope| {
         for _ in 0..asked("AT_ONCE").unwrap_or(at_once) {
             scope.spawn(player);
-            // Setting up is the only busy part of a story.
+            // Stagger the starts, because setup is the only CPU-intensive part of a scenario.
             thread::sleep(Duration::from_millis(150));
         }
     });

@@ -1,6 +1,6 @@
-//! The setting of a story: the account's policy, the service account's rights, and the proxies' configuration.
+//! The setup of a scenario: the account's policy, the service account's rights, and the proxies' configuration.
 
-/// Longer than any story.
+/// Longer than any scenario runs.
 pub(crate) const HOUR: u64 = 3_600;
 /// `ttlSeconds` with [`Setup::has_short_ttls`].
 pub(crate) const SHORT_TTL_SECONDS: u64 = 2;
@@ -8,7 +8,7 @@ pub(crate) const SHORT_TTL_SECONDS: u64 = 2;
 pub(crate) const SHORT_MAX_TTL_SECONDS: u64 = 4;
 pub(crate) const CHECK_SECONDS: u64 = 1;
 pub(crate) const SPRAYED_NAMES: usize = 5;
-/// The default that the manual states.
+/// The default of `softLockout.extraGuesses` that the manual states.
 const DEFAULT_EXTRA_GUESSES: i32 = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,9 +30,10 @@ impl Kind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Policy {
     pub(crate) threshold: u32,
-    /// `None`: failures never age. Only OpenLDAP and OpenDJ support that; the others get an hour.
+    /// The observation window. `None` means that failures never expire. Only OpenLDAP and OpenDJ support that; the
+    /// other directories get an hour.
     pub(crate) window_seconds: Option<u64>,
-    /// `None`: until an administrator unlocks.
+    /// The lockout duration. `None` means until an administrator unlocks the account.
     pub(crate) lock_seconds: Option<u64>,
 }
 
@@ -45,7 +46,8 @@ impl Policy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rights {
     Full,
-    /// On Active Directory this hides only an account's own policy.
+    /// The lockout policy is hidden from the service account. In Active Directory, only an account's own policy is
+    /// hidden.
     NoPolicy,
     NoCounter,
     /// The time of the password's change is hidden.
@@ -70,12 +72,12 @@ pub(crate) struct Setup {
     /// Whether `lockoutPolicy` is configured with the same policy.
     pub(crate) is_policy_written: bool,
     pub(crate) rights: Rights,
-    /// `None`: without `softLockout`.
+    /// The value of `softLockout.reserve`. `None` disables soft lockout.
     pub(crate) reserve: Option<u32>,
     /// `softLockout.extraGuesses`, if it is configured.
     pub(crate) extra_guesses: Option<i32>,
     pub(crate) refuses_unresolved_names: bool,
-    /// `spraying` with `Refuse` and [`SPRAYED_NAMES`].
+    /// Whether `spraying` is configured with `Refuse` and [`SPRAYED_NAMES`].
     pub(crate) refuses_sprays: bool,
     pub(crate) members: usize,
     pub(crate) has_state_file: bool,
@@ -84,13 +86,13 @@ pub(crate) struct Setup {
     pub(crate) strategy: &'static str,
     /// Whether the servers stand behind a balancer, so that the proxies know a single address.
     pub(crate) has_one_address: bool,
-    /// Whether a bind waits only half a second for a read that it can do without, as in production.
+    /// Whether a bind waits only half a second for an account read that it can do without, as in production.
     pub(crate) keeps_read_limit: bool,
 }
 
 impl Setup {
-    /// One proxy with a reserve of 2 or what the threshold leaves. It does not depend on the directory's default policy,
-    /// which the seeded stories change.
+    /// Returns a setup with one proxy. Its `softLockout.reserve` is 2, or less if the threshold requires that. The
+    /// setup does not depend on the directory's default policy, which the random scenarios change.
     pub(crate) fn under(policy: Policy) -> Self {
         Self {
             policy,
@@ -111,7 +113,7 @@ impl Setup {
         }
     }
 
-    /// `None`: guessing is not limited.
+    /// Returns the guess limit, or `None` if guessing is not limited.
     pub(crate) fn guess_limit(&self) -> Option<u32> {
         self.extra_guesses.unwrap_or(DEFAULT_EXTRA_GUESSES).try_into().ok()
     }

@@ -1,4 +1,4 @@
-//! Draws a story from a seed. A story says what people do, but not what the results must be.
+//! Generates a random scenario (a story) from a seed. A story says what people do, but not what the results must be.
 
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::fixture::{Place, Way};
 use crate::setup::{HOUR, Policy, Rights, Setup};
 
-/// This many consecutive seeds have the same default policy, so that their stories can run in one directory at once.
+/// This many consecutive seeds have the same default policy, so that their scenarios can run in one directory at once.
 pub(crate) const ROUND: u64 = 24;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub(crate) enum Step {
     /// The user logs in, and tries again after a pause if rejected.
     Login(Way),
     TypingError(Way),
-    /// The user tries the password that the next change will set.
+    /// The user tries the password that the next password change will set.
     TooEarly(Way),
     /// A device sends the password of `age` changes ago, or one that was never right, under one name after the other.
     StaleDevice {
@@ -38,7 +38,7 @@ pub(crate) enum Step {
     LuckyBurst(LuckyBurst),
     Attack(Attack),
     ServiceAccountOutage(ServiceAccountOutage),
-    /// A guess fails for other names, and is then tried for the account.
+    /// An attacker tries a password for other names, where it fails, and then for this account.
     Spray(Way),
     /// The user logs in, the user's password fails for other names, and the user logs in again. From then on, the
     /// password is rejected under the account's other names, so no step may follow.
@@ -51,7 +51,7 @@ pub(crate) enum Step {
         way: Way,
         clients: usize,
     },
-    /// The account has another name for a moment, and the user's phone tries the old one.
+    /// The account is renamed for a moment, and the user's phone tries the old name.
     Rename(Way),
     /// Three other accounts are deleted, and their phones go on trying.
     Leavers(Way),
@@ -68,11 +68,11 @@ pub(crate) enum Step {
 }
 
 /// An attacker sends more passwords at once than the guess limit allows, and one of them is right. Meanwhile the
-/// directory answers one read after the other. No step may follow.
+/// directory answers the proxies' account reads one at a time. No step may follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LuckyBurst {
     pub(crate) way: Way,
-    /// The number of guesses before the right password. `None`: more than the limit allows.
+    /// The number of guesses before the correct password. `None` means more than the guess limit allows.
     pub(crate) place: Option<usize>,
 }
 
@@ -99,7 +99,8 @@ pub(crate) struct Attack {
 pub(crate) enum Manner {
     OneByOne,
     AtOnce,
-    /// Each password fails for other names first. The right one does too, so no step may follow.
+    /// Each password is first sprayed, so that it fails for other names. That includes the correct password, so no step
+    /// may follow.
     Sprayed,
     /// Each password is sprayed first, after guesses that bypass the proxies have locked the account.
     SprayedWhileLocked,
@@ -216,7 +217,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
     let own = random.random_bool(0.5).then(|| policy(random));
     let policy = own.unwrap_or(default);
     let is_policy_written = random.random_bool(0.2);
-    // A configured policy is rejected if its threshold leaves no failures beyond the reserve.
+    // The proxy rejects a configured `lockoutPolicy` whose threshold is not greater than `softLockout.reserve`.
     let most = if is_policy_written { policy.threshold - 1 } else { 3 };
     let members = *[1, 1, 1, 1, 1, 1, 2, 3].choose(random).unwrap();
     Setup {

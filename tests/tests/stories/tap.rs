@@ -1,4 +1,4 @@
-//! A tap in front of each server of the directory, which records the logins that reach it.
+//! A recorder (tap) between the proxies and each directory server, which records the logins that reach that server.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::directory::SERVICE_ACCOUNT_PASSWORD;
 
-/// Something happened between these two moments, in seconds since the story began.
+/// The time interval in which an event happened, in seconds since the scenario began.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Span {
     pub(crate) began: f64,
@@ -31,7 +31,7 @@ pub(crate) struct Tap {
     administrator: &'static str,
     logins: Mutex<Vec<Forwarded>>,
     has_service_account: AtomicBool,
-    /// The time that each read takes, during which the others wait.
+    /// The simulated duration of each account read. Other reads wait meanwhile.
     read_time: Mutex<Duration>,
 }
 
@@ -47,7 +47,7 @@ impl Tap {
     }
 
     /// Rejects the service account as disabled, and ends its sessions. The account cannot be disabled at the directory,
-    /// because other stories use it too.
+    /// because other scenarios use it too.
     pub(crate) fn take_service_account_away(&self) {
         self.has_service_account.store(false, Ordering::Relaxed);
     }

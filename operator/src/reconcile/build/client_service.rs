@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_users_labels_do_not_replace_the_operators() {
+    fn service_labels_from_the_spec_do_not_replace_the_operators_labels() {
         let proxy = from_yaml(
             "upstreams: [{name: dc1, host: dc1.corp.example}]\n\
              service: {labels: {team: directory, app.kubernetes.io/instance: other, app.kubernetes.io/managed-by: me}}",

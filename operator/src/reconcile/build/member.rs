@@ -1,7 +1,8 @@
-//! The member that keeps the cache of a cluster of sidecars while none of them runs.
+//! The extra proxy pod that the operator adds to a cluster of sidecars. This member keeps the cache while no sidecar
+//! runs.
 //!
-//! Without it, each run of a CronJob and each `Recreate` rollout would forward every old password again. It has the
-//! sidecars' configuration, whose listeners are on loopback, so it serves no clients.
+//! Without this member, each run of a CronJob and each `Recreate` rollout would forward every old password again. It
+//! has the sidecars' configuration, whose listeners are on loopback, so it serves no clients.
 
 use std::collections::BTreeMap;
 
@@ -66,8 +67,8 @@ pub fn member(proxy: &ValidatedBindProxy, config_map: &str, ours: &Ours) -> Stat
     }
 }
 
-/// Kustomize renames a generated Secret in the workload, but not in the BindProxy. The member follows the newest ready
-/// sidecar, and keeps its Secrets while there is none.
+/// Kustomize renames a generated Secret in the workload, but not in the BindProxy. So the member's pod uses the Secret
+/// names of the newest ready sidecar, and keeps its present names while no sidecar is ready.
 fn use_generated_secrets(volume: &mut Volume, ours: &Ours) {
     let ready = ours.pods.iter().filter(|pod| has_condition(pod, "Ready"));
     let newest = ready.max_by_key(|pod| (&pod.metadata.creation_timestamp, &pod.metadata.name));

@@ -119,7 +119,7 @@ groups:
 "#;
 
     #[test]
-    fn metrics_are_scraped_from_the_admin_port_with_the_name_of_the_bindproxy() {
+    fn scraped_metrics_come_from_the_admin_port_and_are_labeled_with_the_bindproxy_name() {
         let monitor = json_of(&pod_monitor(&full()).unwrap());
         assert_eq!(monitor["apiVersion"], "monitoring.coreos.com/v1");
         assert_eq!(monitor["kind"], "PodMonitor");
@@ -156,7 +156,7 @@ groups:
     }
 
     #[test]
-    fn no_object_is_built_if_it_is_disabled_or_its_kind_is_not_installed() {
+    fn no_monitoring_object_is_built_if_it_is_disabled_or_its_kind_is_not_installed() {
         let mut unasked = minimal();
         unasked.monitoring = MonitoringKinds { pod_monitor: true, service_monitor: true, prometheus_rule: true };
         let mut without_kinds = full();

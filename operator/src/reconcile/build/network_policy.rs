@@ -1,6 +1,6 @@
 //! The NetworkPolicy of the pods.
 //!
-//! Nearly all implementations let the kubelet's probes through. If one does not, the node's network belongs in
+//! Nearly all network plugins let the kubelet's probes through. If one does not, the node's network belongs in
 //! `metricsFrom`.
 
 use std::collections::BTreeSet;
@@ -71,7 +71,7 @@ fn egress(proxy: &ValidatedBindProxy) -> Vec<NetworkPolicyEgressRule> {
         },
     ];
     let networks = &proxy.spec.network_policy.upstream_cidrs;
-    // An empty list would allow these ports everywhere.
+    // Without networks, omit the rule: an empty list of destinations would allow these ports everywhere.
     if !networks.is_empty() {
         let targets = proxy.spec.relays.iter().flat_map(|relay| &relay.targets).map(|target| target.port);
         let syslog = proxy.spec.syslog().map(|syslog| syslog.port);

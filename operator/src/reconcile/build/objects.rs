@@ -12,7 +12,8 @@ pub struct Objects {
     pub config_map: ConfigMap,
     /// The headless Service, by which pods find each other.
     pub peers_service: Service,
-    /// The Service by which pods find each other while a DNS cache is outdated.
+    /// The Service that forwards to any pod. Pods find each other through it while a DNS cache has outdated addresses
+    /// for the headless Service.
     pub any_peer_service: Service,
     /// `None` leaves an existing Service alone.
     pub client_service: Option<Service>,

@@ -94,8 +94,8 @@ fn pod_spec(proxy: &ValidatedBindProxy, pod: Pod) -> PodSpec {
     }
 }
 
-/// Satisfies the Pod Security Standard "restricted". It has no IDs by default, because OpenShift admits only those of
-/// the namespace's range.
+/// Satisfies the Pod Security Standard "restricted". It sets no user or group IDs by default, because OpenShift admits
+/// only those of the namespace's range.
 fn pod_security_context(ids: PodIds) -> PodSecurityContext {
     let PodIds { run_as_user, run_as_group, fs_group } = ids;
     PodSecurityContext {
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn every_folder_is_mounted_whole_and_read_only() {
+    fn every_config_map_and_secret_is_mounted_read_only_as_a_whole_folder() {
         let template = json_of(&pod_template(&full()));
         let volumes = template["spec"]["volumes"].as_array().unwrap();
         let mounts = container(&template)["volumeMounts"].as_array().unwrap();

@@ -20,7 +20,8 @@ const GIB: u64 = 1 << 30;
 const PROCESS_BYTES: u64 = 128 * MIB;
 /// A cached failure takes 101 bytes. The same number of names may be cached with their known-good password.
 const BYTES_PER_CACHE_ENTRY: u64 = 256;
-/// 64 KiB for a request that is too short to count against the budget, and 9 KB for TLS on either side.
+/// 64 KiB for a request that is too short to count against the shared memory budget for long requests, and 9 KB for TLS
+/// on either side.
 const BYTES_PER_CONNECTION: u64 = 96 * KIB;
 /// All long requests share a memory budget of this size, or of `limits.maxMessageBytes` if that is larger.
 const REQUEST_BUDGET_BYTES: u64 = 32 * MIB;

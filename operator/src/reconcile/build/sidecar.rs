@@ -18,16 +18,17 @@ use crate::sidecar_pod::{FILES_VOLUME, REVISION_VARIABLE};
 
 /// Port names are shared with the application's containers.
 pub(super) const ADMIN_PORT_NAME: &str = "bindproxy-admin";
-/// A sidecar that is kept unready must keep running, so that it reports the cause and loads the corrected configuration
-/// immediately.
+/// The startup probe waits this long, because a sidecar that cannot become ready must keep running, so that it reports
+/// the cause and loads the corrected configuration immediately.
 const STARTUP_SECONDS: i32 = 86_400;
 const REVISION_DIGITS: usize = 16;
 const NAMESPACE_VARIABLE: &str = "SIDECAR_NAMESPACE";
 
 /// Builds the sidecar whose configuration is in `config_map`.
 ///
-/// Its revision consists of two hashes. Running pods and saved patches carry both, and would all be outdated if the
-/// form changed. The second does not depend on the namespace, so a saved patch is current in every namespace.
+/// The sidecar's revision consists of two hashes of its definition. The second does not depend on the namespace, so a
+/// saved `kubectl bindproxy inject` patch is current in every namespace. Running pods and saved patches carry both
+/// hashes, and would all be outdated if this format changed.
 pub fn sidecar(proxy: &ValidatedBindProxy, config_map: &str) -> Sidecar {
     let mut container = container(proxy);
     let files = json!(volume(proxy, config_map));
@@ -52,7 +53,8 @@ fn short_hash(definition: &Value) -> String {
     blake3::hash(definition.to_string().as_bytes()).to_hex().chars().take(REVISION_DIGITS).collect()
 }
 
-/// With a fixed namespace, the pods of a copied patch would try to join the sidecars of the original.
+/// Makes the sidecar use its own pod's namespace. With a fixed namespace, pods whose patch was copied to another
+/// namespace would try to join the sidecars in the original one.
 fn use_namespace_of_pod(variables: &mut Vec<EnvVar>, proxy: &ValidatedBindProxy) {
     let service = format!("{}.$({NAMESPACE_VARIABLE}).svc.{}.", proxy.identity.any_peer(), proxy.cluster_domain);
     for peers in variables.iter_mut().filter(|it| it.name == PEERS_SERVICE_VARIABLE) {
@@ -64,8 +66,8 @@ fn use_namespace_of_pod(variables: &mut Vec<EnvVar>, proxy: &ValidatedBindProxy)
     variables.insert(0, EnvVar { name: NAMESPACE_VARIABLE.to_owned(), value: None, value_from });
 }
 
-/// Adds the token for the admin API. It is not part of the revision: the plugin reads it from each pod, so a saved
-/// patch with another token is still current.
+/// Adds the token for the admin API. It is not part of the revision: the kubectl plugin reads it from each pod, so a
+/// saved `inject` patch with another token is still current.
 pub fn with_token(mut sidecar: Sidecar, token: &str) -> Sidecar {
     if let Some(Value::Array(variables)) = sidecar.container.get_mut("env") {
         variables.push(json!(variable(LOOPBACK_TOKEN_VARIABLE, token)));
@@ -114,8 +116,8 @@ pub(super) fn container(proxy: &ValidatedBindProxy) -> Container {
     Container {
         restart_policy: Some("Always".to_owned()),
         ports: Some(vec![admin]),
-        // The application waits for this probe, which stops a bad rollout. As a readiness probe, it could later remove
-        // the application from its Service.
+        // The application starts only after this startup probe succeeds, which stops a bad rollout. A readiness probe
+        // is not used, because it could later remove the application from its Service.
         startup_probe: container.readiness_probe.map(by_number).map(|probe| Probe {
             period_seconds: Some(1),
             failure_threshold: Some(STARTUP_SECONDS),
@@ -123,15 +125,15 @@ pub(super) fn container(proxy: &ValidatedBindProxy) -> Container {
         }),
         readiness_probe: None,
         liveness_probe: container.liveness_probe.map(by_number),
-        // Injection adds the sleep, because it depends on the workload.
+        // The `preStop` sleep is added when the sidecar is injected, because it depends on the kind of workload.
         lifecycle: None,
         volume_mounts: Some(vec![files]),
         ..container
     }
 }
 
-/// All files are in one volume, because a patch replaces its list of sources as a whole. With one volume for each, a
-/// Deployment would keep referring to a Secret that the BindProxy no longer uses.
+/// All files are in one volume, because a patch replaces a projected volume's list of sources as a whole. With one
+/// volume for each Secret, a Deployment would keep referring to a Secret that the BindProxy no longer uses.
 ///
 /// The sidecar's user is not known, so the files are readable by all users of its container.
 pub(super) fn volume(proxy: &ValidatedBindProxy, config_map: &str) -> Volume {
@@ -166,7 +168,7 @@ fn projection(mount: &Mount) -> VolumeProjection {
     }
 }
 
-/// A projected volume can put only listed keys into a folder.
+/// Lists all keys of a Secret, because a projected volume can put a Secret into a subfolder only key by key.
 fn keys_of_whole_secret(mount: &Mount) -> &'static [&'static str] {
     match mount.volume.as_str() {
         "cluster" => &cluster_secret::KEYS,

@@ -127,7 +127,7 @@ async fn only_running_pods_of_the_stateful_set_are_asked() {
 }
 
 #[tokio::test]
-async fn a_hint_is_shown_without_permission_to_list_events() {
+async fn without_permission_to_list_events_a_waiting_pod_gets_a_hint_to_run_kubectl_describe() {
     let forbidden = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "reason": "Forbidden",
                            "message": "events is forbidden", "code": 403});
     let client = api(StatusCode::FORBIDDEN, forbidden).await;
@@ -145,7 +145,7 @@ async fn a_slowly_starting_container_is_not_reported_as_a_problem() {
 }
 
 #[test]
-fn the_last_event_that_names_an_object_is_quoted() {
+fn the_last_mount_error_event_that_names_the_missing_object_is_quoted() {
     let event = |at, message| serde_json::from_value::<Event>(event(at, message)).unwrap();
     let events = [
         event("2027-01-15T11:59:01Z", "MountVolume.SetUp failed for volume \"a\" : secret \"a\" not found"),

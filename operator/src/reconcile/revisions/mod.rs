@@ -69,11 +69,11 @@ pub fn make_room(
     for existing in ours.config_maps.iter().filter(|existing| existing.name_any() != name) {
         if is_unused(existing, ours) {
             earlier.unused.push(Arc::clone(existing));
-        } else if let Some((kept, kept_unready)) =
+        } else if let Some((kept, withheld)) =
             shape_of(existing).and_then(|old| carried_over(proxy, existing, &old, &shape))
         {
             old_pods_use_other_servers |= is_mounted(existing, ours)
-                && kept_unready.iter().any(|section| SECTIONS_WITH_SERVERS.contains(&section.as_str()));
+                && withheld.iter().any(|section| SECTIONS_WITH_SERVERS.contains(&section.as_str()));
             earlier.kept.push(kept);
         }
     }
@@ -99,7 +99,7 @@ fn carried_over(
     old: &Shape,
     new: &Shape,
 ) -> Option<(ConfigMap, BTreeSet<String>)> {
-    let Carried { text, kept_unready } =
+    let Carried { text, withheld } =
         carry_over((config_text(existing)?, old), Release::noted_on(existing), (&proxy.configuration.text, new));
     let mut kept = ConfigMap {
         metadata: proxy.identity.metadata(existing.name_any()),
@@ -107,7 +107,7 @@ fn carried_over(
         ..ConfigMap::default()
     };
     kept.annotations_mut().insert(SHAPE_ANNOTATION.to_owned(), old.to_string());
-    Some((kept, kept_unready))
+    Some((kept, withheld))
 }
 
 /// Keeps the egress rules for the current servers until all pods run the desired configuration. Pods reject a
@@ -129,10 +129,12 @@ pub fn keep_servers_reachable(
     }
 }
 
-/// Returns the name of the ConfigMap for pods of this shape.
+/// Returns the name of the ConfigMap for pods of this shape: their image, mounted files, and options that need a
+/// restart.
 ///
-/// The name is part of the pod template, so another name replaces all pods. A shape therefore keeps the ConfigMap that
-/// it already has, after an update of the operator and when the user reverts a change.
+/// The name is part of the pod template, so another name replaces all pods. Pods with the same image, mounted files,
+/// and restart-only options therefore keep the ConfigMap that they already have, after an update of the operator and
+/// when the user reverts a change.
 fn config_map_name(identity: &Identity, shape: &Shape, ours: &Ours) -> String {
     let present = ours.stateful_set.as_deref().and_then(template).filter(|present| Shape::of(present) == *shape);
     let present = present.and_then(|present| mounted_config_map(present.spec.as_ref()?)).filter(|name| {

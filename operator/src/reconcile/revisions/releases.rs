@@ -34,7 +34,7 @@ const ADDED_AFTER_FIRST: &[&str] = &[];
 const ADDED_AFTER_FIRST: &[&str] =
     &["applications", "upstreamPolicy.reuseConnections", "upstreamPolicy.strategy: Affinity"];
 
-/// Ordered by age.
+/// A release of the proxy. The variants are ordered from oldest to newest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Release {
     /// The position in the list of earlier releases.
@@ -47,8 +47,9 @@ impl Release {
     pub const FIRST: Self = Self::Earlier(0);
 
     pub fn named(name: &str) -> Option<Self> {
-        // Until the version is raised, this build shares it with the newest release. It must still recognize its own
-        // annotation, or it would write that annotation again in every reconcile.
+        // Until the version number is raised, a development build has the same version as the newest release. The build
+        // must still recognize the annotation that it wrote itself, or it would write that annotation again in every
+        // reconcile.
         if name == env!("CARGO_PKG_VERSION") {
             return Some(Self::Own);
         }

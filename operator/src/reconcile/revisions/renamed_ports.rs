@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Service, ServicePort};
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt as _;
 
-/// The annotation of a Service that has spare ports.
+/// The annotation that records since when a Service has temporary spare ports, which it gets while a port is renamed.
 const RENAMING_SINCE_ANNOTATION: &str = "bindproxy.io/renaming-since";
 const OVERLAP: SignedDuration = SignedDuration::from_secs(5);
 
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_load_balancer_gets_no_spare_port() {
+    fn a_load_balancer_service_gets_no_temporary_spare_port_when_a_port_is_renamed() {
         for (kind, numbers) in [("ClusterIP", &[389, 65_535][..]), ("LoadBalancer", &[389])] {
             let with_port = |name: &str| -> Service {
                 serde_json::from_value(json!({"spec": {"type": kind, "ports": [{"name": name, "port": 389}]}})).unwrap()

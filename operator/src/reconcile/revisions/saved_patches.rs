@@ -1,7 +1,7 @@
 //! Restores the ConfigMap that a saved patch of `kubectl bindproxy inject` names.
 //!
-//! The name is a hash of the image, the namespace, and more. After an upgrade and a rebuild, or in another namespace,
-//! the operator would never create it, and the application could not start.
+//! The ConfigMap's name contains a hash of the image, the namespace, and more. After an upgrade and a rebuild, or in
+//! another namespace, the operator would otherwise never create that ConfigMap, and the application could not start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,8 +20,8 @@ use crate::reconcile::pod_facts::mounted_config_map;
 use crate::reconcile::validated::{CONFIG_FILE, FILES_FOLDER, ValidatedBindProxy};
 use crate::sidecar_pod::files::Files;
 
-/// Anyone who can create pods controls these names, so no further ConfigMap is restored while pods mount this many
-/// earlier ones.
+/// Anyone who can create pods can make them refer to any ConfigMap name. So the operator restores no further ConfigMap
+/// while pods already mount this many ConfigMaps of earlier revisions.
 const MAX_MOUNTED: usize = 10;
 /// The sections without which logins still work, each with the sections that need it.
 const OPTIONAL_SECTIONS: [(&str, &[&str]); 2] = [("directory", &["softLockout", "elsewhere"]), ("audit", &[])];
@@ -60,7 +60,8 @@ fn restored(proxy: &ValidatedBindProxy, name: &str, pod: &Pod, ours: &Ours) -> O
     Some(config_map)
 }
 
-/// Leaves out the servers and optional sections whose files the pod lacks, because they are newer than its patch.
+/// Leaves out the servers and optional sections whose files the pod lacks, because they were added after its `kubectl
+/// bindproxy inject` patch was saved.
 fn within_files(mut sections: Map<String, Value>, files: &Files) -> Option<Map<String, Value>> {
     if let Some(Value::Array(servers)) = sections.get_mut("upstreams") {
         servers.retain(|server| !lacks_file(server, files));

@@ -13,8 +13,8 @@ use crate::sidecar_pod::files::{Files, Source};
 
 /// The image of a pod, the hash of its options that need a restart, and the files that it mounts.
 ///
-/// It is stored in an annotation of the ConfigMap. Give a new field a default: otherwise the stored shapes would no
-/// longer be recognized, and a changed shape replaces all pods.
+/// A `Shape` is stored in an annotation of the ConfigMap. Give a new field a default: otherwise the stored shapes would
+/// no longer be recognized, and a changed shape replaces all pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Shape {
@@ -25,8 +25,8 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    /// Takes a template and not a pod, because an admission webhook may change a pod's image and volumes. The shape of
-    /// such a pod would never equal the wanted one.
+    /// Takes a template and not a pod, because an admission webhook may change a pod's image and volumes. Such a pod
+    /// would never match the wanted image and mounts.
     pub(super) fn of(template: &PodTemplateSpec) -> Self {
         let pod = template.spec.as_ref();
         let container = pod.and_then(|pod| pod.containers.iter().find(|container| container.name == CONTAINER));

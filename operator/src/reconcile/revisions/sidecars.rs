@@ -18,10 +18,12 @@ use crate::reconcile::validated::ValidatedBindProxy;
 /// other only after a pod has asked for it.
 const KEPT_WITHOUT_PODS: usize = 10;
 
-/// Gives `wanted` the name for its shape.
+/// Names the ConfigMap `wanted` after the shape of its pods: their image, mounted files, and options that need a
+/// restart.
 pub fn make_room(proxy: &ValidatedBindProxy, wanted: &mut ConfigMap, ours: &Ours) -> Result<Earlier, Refusal> {
     let shape = Shape::of(&pod_template(proxy));
-    // The name depends on the shape alone, so a watch that lags behind cannot make two shapes share a ConfigMap.
+    // The name depends only on the pods' image, mounted files, and restart-only options. So a watch that lags behind
+    // cannot make pods that differ in these share a ConfigMap.
     let name = proxy.identity.later_config_map(&blake3::hash(shape.to_string().as_bytes()));
     if let Some(existing) = ours.config_map(&name) {
         refuse_unknown_fields(existing, &proxy.configuration.text)?;

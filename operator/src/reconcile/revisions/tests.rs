@@ -167,7 +167,7 @@ fn a_config_map_is_deleted_when_no_pod_can_need_it() {
 }
 
 #[test]
-fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
+fn a_spec_is_rejected_if_it_sets_a_field_that_the_pods_release_does_not_support() {
     let later = json!({"upstreamPolicy": {"reuseConnections": false}});
     let mut cluster = Cluster::running(&json!({}));
     cluster.annotations().insert(RELEASE_ANNOTATION.to_owned(), "7139fc5".to_owned());
@@ -183,7 +183,7 @@ fn a_field_is_refused_if_the_release_of_the_pods_lacks_it() {
 }
 
 #[test]
-fn adding_an_application_replaces_no_pod_and_requires_a_release_that_supports_it() {
+fn adding_an_entry_to_applications_replaces_no_pod_and_requires_a_release_that_supports_it() {
     let named = json!({"applications": [{"name": "Webmail", "listeners": ["ldap"], "hint": "grep {login} log"}]});
     let mut cluster = Cluster::running(&json!({}));
     assert!(cluster.file_of(0).get("applications").is_none());
@@ -198,7 +198,7 @@ fn adding_an_application_replaces_no_pod_and_requires_a_release_that_supports_it
 }
 
 #[test]
-fn the_release_is_derived_from_a_pods_schema_or_from_the_annotation() {
+fn the_pods_release_is_derived_from_their_schema_version_or_the_config_map_annotation() {
     let own = config::CONFIG_SCHEMA;
     assert_eq!(
         [None, Some(10), Some(11), Some(own), Some(own + 1)].map(Release::of_schema),

@@ -86,7 +86,8 @@ impl Issuer<'_> {
                 return Err(ReconcileError::SecretNotCreated);
             }
             let (authority, secret) = objects::issue(identity, &facts)?;
-            // Otherwise, every reconcile would publish another CA while a quota or a policy rejects the Secret.
+            // Try a dry run first. Otherwise, every reconcile would publish another CA while a quota or a policy
+            // rejects the Secret.
             secret::create(client, identity, &secret, Attempt::DryRun).await?;
             known.authorities.push(authority);
             new_secret = Some(secret);

@@ -16,7 +16,7 @@ pub const RENEW_ANNOTATION: &str = "bindproxy.io/renew-certificate";
 /// The ID of the CA that the pods switch to.
 pub const SERVE_ANNOTATION: &str = "bindproxy.io/serve-certificate";
 
-/// Half of the validity period.
+/// A certificate is renewed this long before it expires, which is half of its validity period.
 const RENEW_BEFORE: SignedDuration = SignedDuration::from_hours(1826 * 24);
 const SWITCH_BEFORE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
@@ -26,12 +26,13 @@ pub struct Facts<'a> {
     pub names: &'a [String],
     pub renew: Option<&'a str>,
     pub serve: Option<&'a str>,
-    /// The IDs whose Secret does not exist.
+    /// The IDs of the CAs whose certificate Secret does not exist.
     pub missing: BTreeSet<String>,
-    /// The IDs whose Secret a started pod has mounted. The pod keeps its files if the Secret is deleted.
+    /// The IDs of the CAs whose certificate Secret a started pod has mounted. The pod keeps its files if the Secret is
+    /// deleted.
     pub running: BTreeSet<String>,
-    /// The IDs whose Secret a pod or the template refers to. `None` while a pod is missing, because Kubernetes may
-    /// create it from an earlier template.
+    /// The IDs of the CAs whose certificate Secret a pod or the template refers to. `None` while a pod is missing,
+    /// because Kubernetes may create it from an earlier template.
     pub in_use: Option<BTreeSet<String>>,
 }
 

@@ -1,6 +1,6 @@
 //! `Available`: enough pods are ready to serve clients.
 //!
-//! With two or more replicas, one may be missing.
+//! With two or more replicas, the condition stays true if one pod is missing.
 
 use bindproxy_status::condition_message::SEPARATOR;
 

@@ -1,7 +1,7 @@
 //! `CertificatesValid`: the certificates of the listeners and of the members have not expired. It also names the next
 //! step of a rotation.
 //!
-//! It does not count for `Ready`, because clients that do not verify still log in.
+//! This condition does not count for `Ready`, because clients that do not verify the certificate still log in.
 
 use std::collections::BTreeSet;
 

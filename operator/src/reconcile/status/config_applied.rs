@@ -1,8 +1,8 @@
 //! `ConfigApplied`: every pod runs the current configuration.
 //!
-//! It becomes true when every pod is ready and has reported the hash. After that, a pod that restarts or does not
-//! answer changes nothing, because it starts with the same file. A pod with another hash, a rollout or a scaling makes
-//! it false.
+//! The condition becomes true when every pod is ready and has reported the hash of the current configuration. After
+//! that, a pod that restarts or does not answer changes nothing, because it starts with the same file. A pod with
+//! another hash, a rollout or a scaling makes it false.
 
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::HOW_TO_INSIST;
@@ -21,9 +21,9 @@ use crate::sidecar_pod::files::Files;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     Applied,
-    /// Some pods have not loaded it yet. The kubelet updates the file within about a minute; options that need a
-    /// restart come with a rollout, and sidecars get other Secrets and ConfigMaps only in new pods. The message
-    /// names the pods.
+    /// Some pods have not loaded the configuration yet. The kubelet updates the file within about a minute; options
+    /// that need a restart come with a rollout, and sidecars get other Secrets and ConfigMaps only in new pods. The
+    /// message names the pods.
     Pending,
     /// A pod rejected the configuration; the message has its reason. Running pods keep their previous configuration.
     Rejected,
@@ -128,7 +128,8 @@ fn all_pods_run_it(situation: &Situation<'_>) -> bool {
             == wanted
 }
 
-/// Returns true if the condition was true before, the requested state has not changed, and no pod reports another hash.
+/// Returns true if the condition was true before, the requested state has not changed, and no pod reports another
+/// configuration hash.
 fn stays_applied(situation: &Situation<'_>, progress: progressing::Reason) -> bool {
     let before = situation.previous_condition(ConditionType::ConfigApplied);
     before.is_some_and(|before| before.status == Status::True.as_str() && before.reason == Reason::Applied.as_str())
@@ -187,7 +188,8 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Ju
     if situation.live().next().is_none() {
         return Judgement::holds(Reason::NoPods, "no sidecar needs the configuration");
     }
-    // The hash covers only the paths of files, which stay the same when the spec names another Secret or ConfigMap.
+    // The configuration hash covers only the paths of files, which stay the same when the spec names another Secret or
+    // ConfigMap.
     if let Some(message) = other_files(sidecars) {
         return Judgement::fails(Reason::Pending, message);
     }
@@ -219,7 +221,8 @@ fn of_sidecars(situation: &Situation<'_>, sidecars: &Sidecars, hash: &str) -> Ju
     Judgement::fails(Reason::Pending, format!("waiting for configuration {hash}: {}", reasons.join("; ")))
 }
 
-/// While the BindProxy is paused, the published sidecar is that of an earlier spec.
+/// Returns true if the BindProxy is paused and its spec names other Secrets or ConfigMaps than the published sidecar,
+/// which is that of an earlier spec.
 fn has_unpublished_files(situation: &Situation<'_>, sidecars: &Sidecars) -> bool {
     let Ok(validated) = situation.validation else { return false };
     situation.spec.paused && Files::of_sidecar(&sidecar(validated, "")) != Files::of_sidecar(&sidecars.published)

@@ -1,7 +1,7 @@
 //! `status.directoryReached`: whether a pod has ever reached a directory server.
 //!
-//! Until then, an incorrect CA, host, or port makes every login fail, and nothing else distinguishes such a mistake
-//! from an outage.
+//! Before a pod has reached a directory server, an incorrect CA, host, or port makes every login fail, and nothing else
+//! distinguishes such a mistake from an outage.
 
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::{UpstreamHealth, UpstreamReason};
@@ -10,7 +10,8 @@ use super::member::{self, State};
 use super::situation::{Situation, quoted};
 
 pub(super) fn is_reached(situation: &Situation<'_>) -> bool {
-    // A stored status without the field keeps its `Ready`, even if the operator is upgraded during an outage.
+    // A status from an earlier operator lacks `directoryReached`. If it was `Ready`, the directory counts as reached,
+    // even if the operator is upgraded during an outage.
     situation.previous.directory_reached.unwrap_or(situation.was_ready())
         || reports(situation).any(|it| it.up && !it.pending)
 }
@@ -28,8 +29,9 @@ pub(super) fn obstacle(situation: &Situation<'_>) -> Option<String> {
     Some(format!("no pod has reached a directory server yet{}", cause.unwrap_or_default()))
 }
 
-/// The application's pod may have a route or a hostname that the member lacks. A deployment that creates the application
-/// only after `Ready` would then wait forever.
+/// Returns true if `Ready` must not wait for the operator's extra proxy pod to reach the directory. The application's
+/// pod may have a route or a hostname that the extra pod lacks. A deployment that creates the application only after
+/// `Ready` would then wait forever.
 fn only_a_sidecar_can_tell(situation: &Situation<'_>) -> bool {
     use UpstreamReason::{ConnectFailed, ConnectTimeout, DNSFailed};
     let has_no_route = |it: &UpstreamHealth| matches!(it.reason, ConnectFailed | ConnectTimeout | DNSFailed);

@@ -1,7 +1,8 @@
 //! `LockoutSafe`: one old password on a device cannot lock the user's account.
 //!
-//! The pods calculate it from the lockout policy of each directory server. The worst result counts. The
-//! operator adds what a pod cannot see: pods that do not share their cache, and sidecars whose cache does not last.
+//! The pods calculate this condition from the lockout policy of each directory server. The worst result counts. The
+//! operator adds what a pod cannot see: pods that do not share their cache, and sidecars whose cache is lost when they
+//! all stop.
 
 use bindproxy_client::in_terms_of_spec;
 use bindproxy_status::{PodStatus, Safety, UnprotectedReason};
@@ -109,8 +110,8 @@ fn of_pods(situation: &Situation<'_>, peers: peers_connected::Reason) -> Judgeme
     Judgement { status, reason, message: format!("{place}: {}", in_terms_of_spec(&safety.to_string())) }
 }
 
-/// Each isolated group of pods forwards an old password once. Pods that are still joining are not counted, unless they
-/// can never join.
+/// Judges the risk from groups of pods that are not connected to each other: each group forwards an old password once.
+/// Pods that are still joining are not counted, unless they can never join.
 fn of_isolated_pods(
     situation: &Situation<'_>,
     peers: peers_connected::Reason,

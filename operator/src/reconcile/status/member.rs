@@ -15,7 +15,8 @@ pub(super) enum State<'a> {
     Running(&'a PodObservation, &'a PodStatus),
 }
 
-/// Returns the situation of the member alone.
+/// Returns the input for computing conditions with only one pod observed: the extra member that the operator adds to a
+/// cluster of sidecars.
 pub(super) fn situation<'a>(all: &Situation<'a>) -> Option<Situation<'a>> {
     match all.observation.member.as_ref()? {
         Member::Applied(observation) => Some(Situation { observation, ..*all }),

@@ -48,7 +48,7 @@ pub fn judge(situation: &Situation<'_>) -> (Judgement<Reason>, Option<PeerCount>
 struct View<'a> {
     pod: &'a str,
     joined: bool,
-    /// Ready pods that it is not connected to.
+    /// Ready pods that this pod is not connected to.
     missing: Vec<&'a str>,
 }
 

@@ -1,7 +1,7 @@
 //! `Progressing`: a rollout or a scaling is in progress.
 //!
-//! It begins with a change of the StatefulSet and ends when all pods are updated and ready. A pod that is deleted or
-//! restarts in between does not count as progress.
+//! A rollout or a scaling begins with a change of the StatefulSet and ends when all pods are updated and ready. A pod
+//! that is deleted or restarts in between does not count as progress.
 
 use std::time::Duration;
 
@@ -22,8 +22,8 @@ pub enum Reason {
     Complete,
     RollingUpdate,
     Scaling,
-    /// A new pod is kept unready, or none was created for ten minutes and some do not become ready. The message has the
-    /// reason for the first of them.
+    /// A new pod deliberately reports itself as unready, or none was created for ten minutes and some do not become
+    /// ready. The message has the reason for the first of them.
     Stalled,
     /// `spec.rollout.type` is OnDelete, and the user has not deleted all pods of an older revision yet.
     WaitingForDelete,

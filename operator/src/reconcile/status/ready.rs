@@ -1,7 +1,7 @@
 //! `Ready`: the summary of `Accepted`, `Available` and `ConfigApplied`.
 //!
-//! It becomes true only when all pods are connected, because until then a wrong password can reach the directory once
-//! per pod. Later, a lost connection does not make it false.
+//! `Ready` becomes true only when all pods are connected, because until then a wrong password can reach the directory
+//! once per pod. Later, a lost connection does not make it false.
 //!
 //! `Ready` also waits until a pod has reached a directory server. A later outage does not count, because replacing the
 //! pods or rolling back would not end it. A new pod is kept unready only if it cannot reach a directory server while

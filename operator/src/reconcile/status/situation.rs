@@ -12,7 +12,7 @@ use crate::reconcile::observation::{Observation, PodAnswer, PodObservation, Work
 use crate::reconcile::outcome::{ConditionType, Refusal};
 use crate::reconcile::validated::ValidatedBindProxy;
 
-/// The longest quotation of a pod, a kubelet or the scheduler, in bytes.
+/// The longest message from a pod, a kubelet or the scheduler that a condition quotes, in bytes.
 const MAX_QUOTATION_BYTES: usize = 1000;
 
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +49,7 @@ impl<'a> Situation<'a> {
         }
     }
 
-    /// The hash that pods should report: that of the spec or, if it is refused, the last applied one.
+    /// The configuration hash that pods should report: that of the spec or, if it is refused, the last applied one.
     pub(super) fn desired_hash(&self) -> Option<&'a str> {
         match self.validation {
             Ok(validated) => Some(validated.configuration.hash.as_str()),
@@ -199,7 +199,7 @@ impl<'a> Situation<'a> {
     }
 }
 
-/// Cuts a quotation, so that a long one leaves room for others.
+/// Truncates a quoted message, so that a long one leaves room for others.
 pub(super) fn quoted(text: &str) -> String {
     clipped(text, MAX_QUOTATION_BYTES)
 }

@@ -126,7 +126,8 @@ fn common_reason(failing: &[UpstreamReason], before: Option<UpstreamReason>) -> 
     LEAST_TO_MOST_ACTIONABLE.into_iter().max_by_key(frequency).unwrap_or(UpstreamReason::Unavailable)
 }
 
-/// Returns true if only pods that are kept unready fail to reach a server. They get no clients, so all logins work.
+/// Returns true if only pods that deliberately report themselves as unready fail to reach a server. They get no
+/// clients, so all logins work.
 fn fails_only_where_kept_unready(situation: &Situation<'_>, entry: &UpstreamStatus) -> bool {
     let kept_unready = situation.answers().filter(|(pod, status)| status.kept_unready && !pod.ready);
     let reports = kept_unready.flat_map(|(_, status)| &status.upstreams);

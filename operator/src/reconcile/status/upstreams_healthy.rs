@@ -14,7 +14,7 @@ use crate::crd::UpstreamStatus;
 use crate::names::named;
 use crate::reconcile::outcome::ConditionType;
 
-/// The longest quotation about one directory server, in bytes.
+/// The longest quoted pod message about one directory server, in bytes.
 const MAX_QUOTATION_BYTES: usize = 400;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +106,7 @@ fn unknown_to_pods<'a>(situation: &Situation<'a>, entries: &[UpstreamStatus]) ->
     missing.next().filter(|_| !situation.is_frozen())
 }
 
-/// Returns the reason for a common cause.
+/// Returns the condition's reason for a cause of failure that all failing servers share.
 fn of_cause(cause: UpstreamReason) -> Option<Reason> {
     match cause {
         UpstreamReason::DNSFailed => Some(Reason::DNSFailed),

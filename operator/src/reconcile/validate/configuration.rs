@@ -25,7 +25,8 @@ pub(super) fn render(
     let written = configuration(spec, identity, ports, cluster_domain)
         .map_err(|error| invalid(format!("a number is out of range: {error}")))?;
     let unwritable = |error: &dyn Display| invalid(format!("cannot write the configuration: {error}"));
-    // The API server fills in defaults also for fields that the proxy of `spec.image` may not know.
+    // Omit the fields that have their default: the API server fills in defaults even for fields that the proxy of
+    // `spec.image` may not know.
     let brief = config::brief(&written).map_err(|error| unwritable(&error))?;
     let text = serde_saphyr::to_string(&brief).map_err(|error| unwritable(&error))?;
     let reviewed = config::review(&text).map_err(|problems| invalid(in_terms_of_spec(&problems.0).join("\n")))?;
@@ -403,7 +404,7 @@ fn limits_config(from: &crd::Limits) -> Result<config::Limits, TryFromIntError> 
         idle_timeout_seconds: idle_timeout_seconds.map(seconds).transpose()?,
         handshake_timeout_seconds: seconds(*handshake_timeout_seconds)?,
         max_connection_age_seconds: seconds(*max_connection_age_seconds)?,
-        // Kubernetes decides when pods are replaced.
+        // The proxy never exits after a number of sessions, because Kubernetes decides when pods are replaced.
         retire_after_sessions: 0,
     })
 }

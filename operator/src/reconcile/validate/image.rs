@@ -2,8 +2,8 @@ use crate::crd::Image;
 use crate::reconcile::validated::PodImage;
 use crate::settings::{Defaults, ImageReference};
 
-/// Fills missing fields of the spec's image from the default. A repository or tag in the spec replaces a default
-/// digest.
+/// Fills missing fields of the spec's image from the operator's default image. A repository or tag in the spec replaces
+/// a default digest.
 pub(super) fn image(requested: Option<&Image>, defaults: &Defaults) -> PodImage {
     let requested = requested.cloned().unwrap_or_default();
     let Image { repository, tag, digest, pull_policy, pull_secrets } = requested;

@@ -104,7 +104,8 @@ fn certificate(
     Ok(Some(CertificateRequest { issuer: requested.issuer_ref.clone(), dns_names }))
 }
 
-/// The names of the status page are always included, so that enabling it needs no rotation.
+/// Returns the names for the certificate that the operator issues. The status page's host names are always included, so
+/// that enabling the page needs no new certificate.
 fn issued_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str) -> Option<Vec<String>> {
     let tls = spec.effective_server_tls().filter(ServerTls::is_issued_by_operator)?;
     let namespace = &identity.namespace;
@@ -140,7 +141,7 @@ fn service_names(spec: &BindProxySpec, identity: &Identity, cluster_domain: &str
     names
 }
 
-/// Lists options that are ignored because an optional kind is missing.
+/// Lists options that are ignored because an optional resource kind, such as ServiceMonitor, is missing.
 fn warnings(bind_proxy: &BindProxy, kinds: MonitoringKinds, denied: &[Denied]) -> Vec<String> {
     // Without this permission, the operator has not checked whether these kinds exist.
     if denied.iter().any(|denied| denied.right == Right::Monitoring) {

@@ -32,7 +32,8 @@ pub(super) struct Files {
 impl Files {
     pub(super) fn of(spec: &BindProxySpec) -> Self {
         let cluster = |file: &str| path("cluster", file);
-        // The Secret that the operator creates always has both keys. They are equal until a rotation.
+        // The Secret that the operator creates always has both the current and the previous hashing key. They are equal
+        // until a rotation.
         let (hash_key, previous_hash_key) = match (&spec.cache.key_secret_ref, &spec.cache.previous_key_secret_ref) {
             (None, None) => (cluster(HASH_KEY), Some(cluster(PREVIOUS_HASH_KEY))),
             (key, previous) => (
@@ -57,7 +58,7 @@ impl Files {
     }
 }
 
-/// Returns the files with the name and the password of the account that reads the directory.
+/// Returns the files with the name and the password of the proxy's service account in the directory.
 pub(super) fn directory_credentials() -> (PathBuf, PathBuf) {
     (path("directory", USERNAME), path("directory", PASSWORD))
 }

@@ -5,8 +5,9 @@ use k8s_openapi::api::core::v1::Service;
 use crate::crd::{BindProxySpec, Mode};
 use crate::reconcile::outcome::{Refusal, RefusalReason};
 
-/// A BindProxy that is created between the upgrades of the CRD and of the operator stores no listener, but serves port
-/// 389. No rule of the CRD sees that.
+/// If a BindProxy is created after the CRD is upgraded but before the operator is, it serves port 389 although its spec
+/// stores no listener.
+/// 389. No validation rule of the CRD can detect a BindProxy that serves port 389 without a listener in its spec.
 pub fn closes_cleartext_port(spec: &BindProxySpec, service: Option<&Service>) -> Option<Refusal> {
     let mut ports = service?.spec.as_ref()?.ports.iter().flatten();
     (spec.mode == Mode::StatefulSet && spec.listeners.is_none() && ports.any(|port| port.port == 389)).then(|| {

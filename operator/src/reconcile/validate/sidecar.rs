@@ -79,7 +79,8 @@ pub(super) fn check(spec: &BindProxySpec) -> Result<(), Refusal> {
 }
 
 fn fields_of_pod(pod: &Pod) -> Vec<String> {
-    // The fields of `spec.pod` that are allowed in sidecar mode. All but the first apply only to the operator's member.
+    // The fields of `spec.pod` that are allowed in sidecar mode. All but the first apply only to the extra proxy pod
+    // that the operator adds to the sidecars' cluster.
     const ALLOWED: [&str; 6] = ["resources", "labels", "annotations", "nodeSelector", "tolerations", "dnsConfig"];
     let all = serde_json::json!(pod);
     let names = all.as_object().into_iter().flat_map(|fields| fields.keys());

@@ -27,7 +27,8 @@ pub(crate) fn fields(schema: &Value) -> Vec<(String, &Value)> {
     found
 }
 
-/// Finds short descriptions that refer to others: `kubectl explain` of a field shows only its own.
+/// Returns true for a short description that says "it" or "its" and so depends on another one. `kubectl explain` of a
+/// field shows only that field's description.
 fn needs_context(description: &str) -> bool {
     let words: Vec<&str> = description.split([' ', '.', ',', ':']).filter(|word| !word.is_empty()).collect();
     words.len() <= 5 && words.iter().any(|word| ["it", "its"].contains(&word.to_lowercase().as_str()))
@@ -63,7 +64,8 @@ fn every_field_that_we_define_has_a_description() {
 fn every_number_text_and_list_of_the_spec_has_a_bound() {
     let schema = schema();
     for (path, field) in fields(&schema) {
-        // The proxy's own type for verdict rules has no limit on the length of texts.
+        // The proxy's own type for the rules in `cache.verdicts`, which classify bind failures, has no limit on the
+        // length of texts.
         let diagnostic = path.starts_with(".spec.cache.verdicts.rules[].diagnostic");
         if !path.starts_with(".spec") || has_kubernetes_type(&path) || path.ends_with("{}") || diagnostic {
             continue;

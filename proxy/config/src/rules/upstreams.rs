@@ -129,7 +129,7 @@ fn check_sharing_threshold(config: &Config, report: &mut Report) {
     let Some(above) = policy.sharing.above_connections else { return };
     let kept = policy.connections_to_keep();
     let mode = policy.sharing.effective_mode(config.cache.request_password_policy);
-    // A configuration that leaves no connections for clients to keep is reported elsewhere.
+    // A `reservedForBinds` that leaves no connections for other requests is reported elsewhere.
     if kept > 0 && above >= kept {
         report.problem(
             PATH,

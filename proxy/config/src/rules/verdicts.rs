@@ -1,4 +1,5 @@
-//! Checks the administrator's own verdict rules.
+//! Checks the administrator's own rules in `cache.verdicts`, which decide which bind failures mean an incorrect
+//! password.
 
 use crate::problem::Report;
 use crate::{VerdictAction, VerdictRule, Verdicts};

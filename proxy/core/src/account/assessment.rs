@@ -1,5 +1,6 @@
-//! Decides whether an old password can lock an account, from the configuration, the survey of a server, and what the
-//! running proxy has observed. Every command, page, metric, and condition reports this one result.
+//! Decides whether an old password can lock an account, from the configuration, the lockout policy and permissions
+//! discovered at a server, and what the running proxy has observed. Every command, page, metric, and condition reports
+//! this one result.
 
 use bindproxy_config::{SoftLockout, UnresolvedNames};
 use bindproxy_status::{Safety, UnprotectedReason};
@@ -22,15 +23,15 @@ pub struct Options<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum Survey<'a> {
     Known(&'a Directory),
-    /// The survey has failed, or the proxy reads no accounts.
+    /// Discovering the server's lockout policy has failed, or the proxy reads no accounts.
     Unread,
     /// The server does not accept binds.
     Down,
-    /// The first survey has not finished.
+    /// The first discovery of the server's lockout policy has not finished.
     Pending,
 }
 
-/// What real traffic has shown. A survey sees only a sample of the accounts.
+/// What real traffic has shown. The periodic policy discovery sees only a sample of the accounts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
     pub too_many_logins: bool,
@@ -42,11 +43,12 @@ pub struct Observed {
 pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> Safety {
     match survey {
         Survey::Known(directory) => of_server(options, Some(directory), observed),
-        // The server would otherwise be judged as if it hid its policy or its accounts, and the reboot of one domain
-        // controller would raise the alarm.
+        // A server that is down gets its own result. It would otherwise be judged as if it hid its policy or its
+        // accounts, and the reboot of one domain controller would raise an alarm.
         Survey::Down if options.reads_accounts && !(options.in_shadow && options.lockout.is_some()) => Safety::Down,
         Survey::Unread | Survey::Down => of_server(options, None, observed),
-        // Otherwise, every start with `softLockout` would report unprotected accounts for a moment.
+        // Report no risk until the first policy discovery has finished. Otherwise, every start with `softLockout` would
+        // report unprotected accounts for a moment.
         Survey::Pending => {
             let unread = of_server(options, None, observed);
             let depends_on_survey = unread.is_at_risk() || unread == Safety::PolicyUnreadable;
@@ -55,8 +57,8 @@ pub fn assess(options: &Options<'_>, survey: Survey<'_>, observed: Observed) -> 
     }
 }
 
-/// Returns the verdict for the whole cluster. `weakest` is the worst verdict among the other members, if any of them is
-/// not safe.
+/// Returns whether accounts are safe from lockouts in the whole cluster. `weakest` is the worst result among the other
+/// members, if any of them is not safe.
 pub fn of_cluster(own: Safety, weakest: Option<Safety>, is_bypassed: bool) -> Safety {
     match own {
         Safety::NoLockout => own,
@@ -129,7 +131,7 @@ pub fn worst_gap(directory: &Directory, soft_lockout: Option<&SoftLockout>) -> O
         | UnprotectedReason::DifferentSoftLockout
         | UnprotectedReason::SeparatedMember => Some(0),
         UnprotectedReason::HiddenPolicy | UnprotectedReason::EarlyLockout => Some(1),
-        // This gap does not affect the accounts of this directory.
+        // Unreadable accounts of other domains do not affect the accounts of this directory.
         UnprotectedReason::OtherDomains => None,
         // Only soft lockout needs the failure count and each account's own threshold.
         UnprotectedReason::ReadOnlyController | UnprotectedReason::MaskedPolicy => soft_lockout.map(|_| 2),
@@ -157,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn observed_traffic_overrides_a_safe_prediction_but_does_not_mask_a_known_risk() {
+    fn a_problem_seen_in_real_traffic_overrides_a_safe_assessment_but_not_a_known_lockout_risk() {
         use UnprotectedReason::{DifferentKey, InvisibleAccounts, UnrecognizedRejection};
         let nothing = Observed::default();
         for (observed, gap, matters_without_lockout) in [
@@ -174,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn invisible_accounts_are_not_a_risk_if_the_configuration_says_no_hidden_policy_locks() {
+    fn unreadable_accounts_are_no_risk_if_the_configuration_says_that_hidden_policies_never_lock() {
         let observed = Observed { invisible_accounts: true, ..Observed::default() };
         for (lockout, is_at_risk) in [(Some(Lockout::Never), false), (after(5), true)] {
             let mut directory = Directory::new(Kind::OpenLdap, lockout);

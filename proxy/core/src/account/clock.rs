@@ -18,7 +18,7 @@ pub struct ClockSample {
 }
 
 impl ClockLead {
-    /// Returns the lead of a directory whose clock showed `reported` when this host's showed `own`.
+    /// Returns how far ahead a directory's clock is that showed `reported` when this host's showed `own`.
     pub fn between(reported: DirectoryTime, own: DirectoryTime) -> Self {
         Self(reported.0.saturating_sub(own.0))
     }
@@ -28,9 +28,9 @@ impl ClockLead {
         DirectoryTime(DirectoryTime::of_unix(since_1970).0.saturating_add(self.0))
     }
 
-    /// Returns this lead if it agrees with the sample, or else the smallest lead that does. With too large a lead,
-    /// failures would look as if they had left the window while the directory still counts them, and the next guess
-    /// could lock the account.
+    /// Returns this clock offset if it agrees with the sample, or else the smallest offset that does. If the
+    /// directory's clock were assumed too far ahead, failures would look as if they had left the observation window
+    /// while the directory still counts them, and the next guess could lock the account.
     pub fn corrected(self, ClockSample { written, elapsed }: ClockSample, since_1970: Duration) -> Self {
         if (written.before(TIMESTAMP_ROUNDING)..=written.after(elapsed + TIMESTAMP_ROUNDING))
             .contains(&self.time(since_1970))
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_clock_lead_is_kept_until_a_failure_timestamp_contradicts_it() {
+    fn the_offset_of_the_directory_clock_is_kept_until_a_failure_timestamp_contradicts_it() {
         let corrected = |lead: i64, written| {
             let sample =
                 ClockSample { written: DirectoryTime::from_unix_seconds(written), elapsed: Duration::from_secs(2) };

@@ -1,8 +1,8 @@
 //! Decides from the state of an account how long an incorrect password stays cached.
 //!
-//! A failure is stored with the account's current *password version*. While that version stays the same, the password
-//! cannot have become correct, so a phone's old password need not be retried after each TTL. When the version changes,
-//! the failure expires immediately.
+//! A failure is stored with the account's current *password version*, a hash of its last password change. While that
+//! version stays the same, the password cannot have become correct, so a phone's old password need not be retried after
+//! each TTL. When the version changes, the failure expires immediately.
 
 use std::time::Duration;
 
@@ -44,14 +44,15 @@ pub struct RememberedFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CurrentVersion {
     version: PasswordVersion,
-    /// The version under which rejections for an expired password are stored.
+    /// The password version that is stored with a cached rejection for an expired password.
     of_expiry: Option<PasswordVersion>,
-    /// True if an incorrect password can have become correct only through a change of the version.
+    /// True if an incorrect password can have become correct only through a change that shows in the account's password
+    /// version.
     is_conclusive: bool,
 }
 
-/// Even if the version is unchanged, a known-bad password is retried after this time. The password may be stored where
-/// no attribute shows its change, and a correct password would otherwise be rejected forever.
+/// Even if the account shows no password change, a known-bad password is retried after this time. The password may be
+/// stored where no attribute shows its change, and a correct password would otherwise be rejected forever.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(86_400);
 
 /// These bits are set in a stored password version to mark a failure that is valid for at most its TTL.
@@ -68,7 +69,7 @@ impl CurrentVersion {
     pub(crate) const NOBODY: Self =
         Self { version: PasswordVersion::NO_ACCOUNT, of_expiry: None, is_conclusive: false };
 
-    /// `changes_unseen` says that the password is known to have changed under this same version.
+    /// `changes_unseen` says that the password is known to have changed although the account's entry shows no change.
     pub fn of(state: &AccountState, changes_unseen: bool) -> Self {
         // An unchanged version proves nothing if password changes are not visible, or if the entry was edited: an
         // administrator may have removed an access rule that made OpenLDAP reject the correct password.
@@ -91,7 +92,8 @@ impl CurrentVersion {
     }
 }
 
-/// Returns true if a failure was stored under the `current` version, for its TTL or until a change.
+/// Returns true if a failure was stored under the `current` password version, whether it was cached only for its TTL or
+/// until the password changes.
 #[inline]
 pub(crate) fn is_same(stored: PasswordVersion, current: PasswordVersion) -> bool {
     stored == current || stored == for_ttl(current)
@@ -108,11 +110,12 @@ pub fn repeated(remembered: &RememberedFailure, current_version: CurrentVersion)
     }
 }
 
-/// Returns the time since the last password change, if a failure from before it may be tried again although no version
-/// was stored with it, as after a slow read.
+/// Returns the time since the last password change, if a password that failed before that change may be retried. This
+/// is for a cached failure without a stored password version, as after a slow account read.
 ///
-/// That password may be an old one, so its failure must leave an attempt for the user. The change counts from the end
-/// of its second. Otherwise, a reset in the same second as the failure would look older than the failure.
+/// The retried password may be an old one, so the account must be able to take its failure and still leave an attempt
+/// for the user. The change counts from the end of its second. Otherwise, a reset in the same second as the failure
+/// would look older than the failure.
 pub(crate) fn age_of_reset(state: &AccountState) -> Option<Duration> {
     let rounding = if state.directory.dates_changes_by_the_second() { TIMESTAMP_ROUNDING } else { Duration::ZERO };
     let changed = state.changed.time()?.after(rounding);
@@ -134,8 +137,8 @@ pub enum Retention {
     Briefly,
     /// For the TTL of a failure without account state.
     PlainTtl,
-    /// Initially for `firstTTLSeconds`, whether or not the password was known-good. The account may be locked, and any
-    /// difference would show an attacker which guess was correct.
+    /// Cache the password like one that was never seen: initially for `firstTTLSeconds`, even if it was known to be
+    /// correct. The account may be locked, and any difference would show an attacker which guess was correct.
     AsIfUnknown,
 }
 
@@ -175,7 +178,7 @@ pub struct Refused<'a> {
     pub elapsed: Duration,
     pub was_right: WasRight,
     /// True if the bind came long enough after the last password change that a second change would produce a different
-    /// version.
+    /// change timestamp, and so a different password version.
     pub is_change_settled: bool,
 }
 
@@ -238,9 +241,10 @@ impl Refused<'_> {
         if self.was_unchecked() {
             return Retention::Nothing;
         }
-        // A known-good password that fails without a visible change may have hit an outage of the password backend. If
-        // the failure were tied to the version, the correct password would be rejected for a day. A failure is also not
-        // tied to the version without a read from before the bind, unless the password is a former one.
+        // A password that was correct and now fails without a visible change may have hit an outage of the password
+        // backend. If this failure were cached until the next password change, the correct password would be rejected
+        // for a day. Nor is a failure cached that long without an account read from before the bind, unless the
+        // password is a former one.
         if !self.is_former_password() && (self.before.is_none() || self.was_right != WasRight::No) {
             return Retention::PlainTtl;
         }
@@ -300,7 +304,7 @@ impl Refused<'_> {
             && self.was_counted()
     }
 
-    /// Returns true if the rejection may not apply to the version that was read after it.
+    /// Returns true if the rejection may not apply to the account's password as of the read after the bind.
     ///
     /// The password may have been set between the two reads, or set again within the same second, and be correct by
     /// now. Or another bind locked the account in the meantime, and OpenLDAP rejected this bind because of the lockout.

@@ -1,4 +1,4 @@
-//! The facts about a directory that are needed to read its accounts.
+//! What the proxy needs to know about a directory to read its accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,9 +45,10 @@ pub struct Directory {
     pub grace_limits: GraceLimits,
     /// An error with the reason if the service account cannot read any account.
     pub readable: Result<(), Unreadable>,
-    /// What the policy discovery has found to be hidden or unknown, for at least one account.
+    /// The reasons why accounts may be unprotected: what the policy discovery has found to be hidden or unknown, for at
+    /// least one account.
     pub gaps: BTreeSet<UnprotectedReason>,
-    /// For each gap that was found in an account, the DN of one such account.
+    /// For each reason why an account may be unprotected, the DN of one account in which it was found.
     pub gap_examples: BTreeMap<UnprotectedReason, String>,
     /// True if the policy discovery has found an account that hides which policy it names.
     pub hides_policy_references: bool,
@@ -56,7 +57,7 @@ pub struct Directory {
     pub shown: BTreeSet<&'static str>,
     /// True if the time of a password change is known. 389 DS may report only when the entry was last modified.
     pub tracks_passwords: bool,
-    /// The lead of the directory's clock over this host's. `None` if the directory does not report its time.
+    /// How far the directory's clock is ahead of this host's. `None` if the directory does not report its time.
     pub clock_lead: Option<ClockLead>,
 }
 

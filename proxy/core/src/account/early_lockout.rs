@@ -1,8 +1,9 @@
 //! Recognizes an OpenLDAP account that was locked after fewer failures than its assumed policy allows.
 //!
-//! No search shows that a policy is hidden, so such a lockout is the only sign of it. Its entry proves little, however:
-//! an administrator writes the same attribute, a replica may lack failures, the policy may have changed since, and slapd
-//! also writes locks that it ignores. [`super::lockout_witnesses`] collects the evidence that rules these out.
+//! No search shows that a policy is hidden, so such a lockout is the only sign of it. The account's entry proves
+//! little, however: an administrator writes the same attribute, a replica may lack failures, the policy may have
+//! changed since, and slapd also writes locks that it ignores. [`super::lockout_witnesses`] collects the evidence that
+//! rules these out.
 
 use bindproxy_codec::search::Entry;
 
@@ -30,7 +31,7 @@ pub struct EarlyLockout {
     pub(super) policy_dn: Option<String>,
     /// A policy that would explain the lockout.
     pub(super) policy: LockoutPolicy,
-    /// True if a policy without `pwdLockout` may have written the lock.
+    /// True if a policy without `pwdLockout` may have written the lock, in which case slapd ignores it.
     pub(super) may_be_ignored: bool,
     pub(super) policies_changed: PolicyChange,
 }
@@ -44,7 +45,8 @@ impl FailureLock {
         is_set_by_failure.then_some(Self { failures, first, last })
     }
 
-    /// Returns true if no visible policy that ignores locks can have written this one.
+    /// Returns true if this lock cannot have been written under a visible policy without `pwdLockout`, whose locks
+    /// slapd ignores.
     pub(super) fn contradicts_lax_policies(&self, policies: &Policies) -> bool {
         !self.may_be_ignored(policies) && policies.last_change.is_before(self.last)
     }

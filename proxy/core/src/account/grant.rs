@@ -51,7 +51,8 @@ impl Grantee {
 
     /// Adds the attributes that identify users to the account state attributes.
     fn attributes<'a>(&'a self, kind: Kind, mut all: Vec<&'a str>) -> Vec<&'a str> {
-        // `sAMAccountName` is among the defaults.
+        // `sAMAccountName` is among the default attributes for finding users, but these directories reject an access
+        // rule with an unknown attribute.
         let refuses_unknown_attributes = match kind {
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa => true,
             Kind::ActiveDirectory | Kind::OpenDj => false,

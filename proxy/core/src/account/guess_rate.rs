@@ -32,14 +32,16 @@ pub fn at_directory(policy: &LockoutPolicy) -> Option<u64> {
 pub fn through_soft_lockout(policy: &LockoutPolicy, reserve: u32, extra_guesses: u32) -> GuessRate {
     let threshold = u64::from(policy.max_failures);
     let lock_time = policy.prevented_lock_time();
-    // An attacker who saves the last extra guess is not blocked, and gets the failure budget again in each further
-    // window of the prevented lockout: forwarded passwords do not count toward the guess limit.
+    // An attacker who leaves the last of the `extraGuesses` unused is not blocked. For as long as the directory's
+    // lockout would have lasted, each further observation window then lets the attacker use the forwarded failures
+    // again, because forwarded passwords do not count toward the guess limit.
     let further_windows = match policy.window {
         Some(window) if extra_guesses > 0 => milliseconds(lock_time).div_ceil(milliseconds(window)) - 1,
         Some(_) | None => 0,
     };
     let forwarded_later = further_windows.saturating_mul(policy.budget(reserve).into());
-    // A prevented lockout begins one failure later than the directory's own lockout would.
+    // The soft lockout that replaces the directory's lockout begins one failure later than the directory's own lockout
+    // would.
     let slow = policy.window.map_or(0, |window| in_a_day(threshold, window));
     let with_extra = |extra: u32| in_a_day(threshold + 1 + u64::from(extra) + forwarded_later, lock_time).max(slow);
     GuessRate {
@@ -63,7 +65,7 @@ mod tests {
     use crate::account::lockout::some_unless_zero;
 
     #[test]
-    fn an_attacker_uses_the_better_of_the_fast_and_the_slow_strategy() {
+    fn the_guess_rate_assumes_the_better_of_guessing_until_locked_and_staying_below_the_threshold() {
         // The window and the lockout duration are in minutes, and 0 means unlimited.
         for (why, threshold, window, lock_time, extra, expected, directly) in [
             ("the defaults", 5, 30, 30, 40, (1_248, 2_208), Some(240)),

@@ -1,7 +1,8 @@
 //! Names that log in although the service account finds no entry for them.
 //!
-//! A single such name is usually a root DN, and an entry that is briefly missing has not been replicated yet. So a gap
-//! is reported only for several names in the same naming context that a later survey cannot find either.
+//! A single such name is usually a root DN, and an entry that is briefly missing has not been replicated yet. So
+//! accounts are reported as hidden only for several names in the same naming context that a later policy discovery
+//! cannot find either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use super::suffixes;
 use crate::time::ProcessTick;
 
 const NAMES_FOR_GAP: usize = 3;
-/// Each name adds one search to every survey.
+/// Each tracked name adds one search to every periodic policy discovery.
 const MAX_NAMES_PER_AREA: usize = 6;
 /// The names that may be root DNs have their own limit, or they would leave no room for hidden accounts.
 const MAX_ROOT_DNS: usize = 32;
@@ -27,9 +28,9 @@ const KEPT_FOR: Duration = Duration::from_secs(86_400);
 /// Why a name that has logged in may have no visible entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sign {
-    /// The read before the login found no entry, or was denied.
+    /// The account read before the login found no entry, or was denied.
     NotFound,
-    /// The login needed no read, and no earlier read is known to have found the entry, as after a restart.
+    /// The login needed no account read, and no earlier read is known to have found the entry, as after a restart.
     NeverFound,
 }
 
@@ -68,20 +69,20 @@ impl Witness {
     }
 }
 
-/// The invisible names at one server.
+/// The names that have logged in at one server although the service account finds no entry for them.
 #[derive(Debug, Default)]
 pub struct InvisibleLogins(Vec<Witness>);
 
 impl InvisibleLogins {
-    /// Notes a successful login. Returns true if a survey should look for the entries soon.
+    /// Notes a successful login. Returns true if the policy discovery should run soon, to look for the missing entries.
     pub fn note_login(&mut self, login: Login<'_>, directory: &Directory, now: ProcessTick) -> bool {
         let Login { name, sign, has_policy_control } = login;
         let has_policy = has_policy_control || !directory.kind.has_root_dn_per_database();
         let folded = FoldedName::new(name);
         if let Some(known) = self.0.iter_mut().find(|it| *it.folded == *folded.as_bytes()) {
             known.has_policy |= has_policy;
-            // No survey searches for an exempt name, so its record is refreshed only by a read that finds no entry, and
-            // otherwise expires.
+            // The policy discovery does not search for a name that the proxy is not expected to find. The record of
+            // such a name is refreshed only by an account read that finds no entry, and otherwise expires.
             if known.area != Area::Exempt || sign == Sign::NotFound {
                 known.last_login = now;
             }
@@ -107,7 +108,7 @@ impl InvisibleLogins {
         !was_pending && self.is_pending(now)
     }
 
-    /// Returns the names that a survey of `directory` should search for.
+    /// Returns the names that a policy discovery of `directory` should search for.
     pub fn begin_survey(&mut self, directory: &Directory, now: ProcessTick) -> Vec<Arc<[u8]>> {
         self.0.retain(|it| now.since(it.last_login) < KEPT_FOR);
         for witness in &mut self.0 {
@@ -132,8 +133,8 @@ impl InvisibleLogins {
         self.has_several(CONFIRMATION_DELAY)
     }
 
-    /// Returns true for a gap whose accounts may be locked. At a slapd without ppolicy, only a backend could do that, and
-    /// `lockoutPolicy` would say so.
+    /// Returns true if accounts are hidden from the service account and the directory may lock them. At a slapd without
+    /// ppolicy, only a backend could lock them, and `lockoutPolicy` would say so.
     pub fn is_risk(&self, directory: &Directory) -> bool {
         let has_policy = !directory.policies.named.is_empty() || self.0.iter().any(|it| it.has_policy);
         self.is_gap() && (has_policy || directory.policy().is_some() || directory.passes_through)
@@ -145,8 +146,8 @@ impl InvisibleLogins {
         !witness.has_policy && !self.0.iter().any(is_sibling)
     }
 
-    /// Returns true if an early survey could confirm a gap. This state expires soon, because a slow survey may never
-    /// reach these names.
+    /// Returns true if running the policy discovery early could confirm that accounts are hidden. This state expires
+    /// soon, because a slow discovery may never reach these names.
     pub fn is_pending(&self, now: ProcessTick) -> bool {
         let is_recent = |it: &Witness| it.missing.is_some_and(|(first, _)| now.since(first) < 3 * CONFIRMATION_DELAY);
         self.has_several(Duration::ZERO) && !self.is_gap() && self.0.iter().any(is_recent)
@@ -236,7 +237,7 @@ mod tests {
     const THREE: [&str; 3] = ["uid=1,dc=b", "uid=2,dc=b", "uid=3,dc=b"];
 
     #[test]
-    fn a_gap_requires_several_invisible_accounts_and_ends_when_they_are_found_or_gone() {
+    fn hidden_accounts_are_reported_only_if_there_are_several_and_until_they_are_found_or_gone() {
         let directory = directory(Kind::OpenLdap);
         for (end, is_found) in [(70, true), (86_400, false)] {
             let mut logins = after(&THREE, Sign::NotFound, &directory);
@@ -247,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_without_a_read_counts_as_invisible_only_after_a_search_finds_no_entry() {
+    fn a_login_without_an_account_read_counts_as_hidden_only_after_a_search_finds_no_entry() {
         let directory = directory(Kind::OpenLdap);
         let mut logins = after(&THREE, Sign::NeverFound, &directory);
         assert!(logins.names().is_empty() && !logins.is_pending(ProcessTick(0)));
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn login_names_count_as_invisible_unless_they_may_be_outside_the_base_dns_or_domain() {
+    fn non_dn_bind_names_count_as_hidden_accounts_unless_they_may_be_outside_the_base_dns_or_domain() {
         for (base, has_trust, names, is_gap) in [
             ("DC=A", false, ["1@a", "2@a", "3@a"], true),
             ("ou=staff,dc=a", false, ["1@a", "2@a", "3@a"], false),
@@ -295,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn root_dns_of_glued_databases_neither_cause_nor_mask_a_gap() {
+    fn root_dns_of_glued_databases_neither_cause_nor_mask_a_report_of_hidden_accounts() {
         let directory = directory(Kind::OpenLdap);
         let mut logins = InvisibleLogins::default();
         let roots: Vec<String> = (0..9).map(|number| format!("cn=root{number},ou={number},dc=b")).collect();
@@ -309,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn tracked_names_are_limited_and_names_proven_missing_replace_unproven_ones() {
+    fn tracked_bind_names_are_limited_and_those_that_a_search_did_not_find_replace_unchecked_ones() {
         let directory = directory(Kind::OpenLdap);
         let many: Vec<String> = (10..1_000).map(|number| format!("uid={number},dc=b")).collect();
         let mut logins = after(&many.iter().map(String::as_str).collect::<Vec<_>>(), Sign::NeverFound, &directory);

@@ -28,9 +28,9 @@ pub struct LockoutPolicy {
 pub enum AccountPolicy {
     /// The policy is known to apply to this account.
     Own(Lockout),
-    /// The account's own policy never locks, and this one is configured. The account may be an exempted service
-    /// account, or one whose password is checked by a backend that does lock. So the failure budget applies to it, but
-    /// nothing that could halt a service.
+    /// The account's own policy never locks, so this is the configured `lockoutPolicy`. The account may be an exempted
+    /// service account, or one whose password is checked by a backend that does lock. So soft lockout limits the
+    /// failures that it forwards for the account, but does nothing that could halt a service.
     Exempt(LockoutPolicy),
     /// The account's own policy cannot be read. This is the strictest known policy.
     Assumed(Lockout),
@@ -92,14 +92,15 @@ impl LockoutPolicy {
     /// Returns the effective reserve: the failures that soft lockout leaves for logins that bypass the proxy, such as
     /// Kerberos.
     ///
-    /// At a threshold of 3, a reserve of 2 would let one typo use up the whole failure budget. So the reserve shrinks
-    /// until two passwords can be tried. It is at least 1, or the proxy itself would forward the failure that locks the
-    /// account.
+    /// At a threshold of 3, reserving 2 failures would let one typo use up all failures that the proxy may forward. So
+    /// the reserve shrinks until two passwords can be tried. It is at least 1, or the proxy itself would forward the
+    /// failure that locks the account.
     pub fn reserve(&self, configured: u32) -> u32 {
         configured.min(self.max_failures.saturating_sub(2)).max(1)
     }
 
-    /// Returns the threshold minus the effective reserve: the failure count at which throttling begins.
+    /// Returns the threshold minus the failures reserved for logins that bypass the proxy: the failure count at which
+    /// throttling begins.
     pub fn budget(&self, configured_reserve: u32) -> u32 {
         self.max_failures.saturating_sub(self.reserve(configured_reserve))
     }
@@ -109,8 +110,9 @@ impl LockoutPolicy {
         failures.saturating_add(1) >= self.max_failures
     }
 
-    /// Returns how long the guess limit substitutes for a lockout. This is at most a day: where only an administrator
-    /// ends a lockout, the administrator would find no lockout to end in the directory.
+    /// Returns how long soft lockout's limit on guesses applies in place of the directory lockout that it has
+    /// prevented. This is at most a day: where only an administrator ends a lockout, the administrator would find no
+    /// lockout to end in the directory.
     pub fn prevented_lock_time(&self) -> Duration {
         self.lockout.unwrap_or(Duration::MAX).min(Duration::from_secs(86_400))
     }
@@ -120,8 +122,8 @@ impl LockoutPolicy {
         self.window.is_none_or(|window| now.since(failed) <= window + TIMESTAMP_ROUNDING)
     }
 
-    /// Returns the earliest time at which a run of `failures` that ended at `last` can have begun, at a directory that
-    /// resets its count after a window without a failure.
+    /// Returns the earliest time at which a series of `failures` that ended at `last` can have begun, at a directory
+    /// that resets its count after a window without a failure.
     pub(super) fn earliest_start(&self, failures: u32, last: DirectoryTime) -> Option<DirectoryTime> {
         Some(last.before(self.window?.saturating_mul(failures.saturating_sub(1))))
     }

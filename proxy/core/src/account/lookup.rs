@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_windows_operations_error_means_that_the_entry_does_not_exist() {
+    fn only_the_windows_missing_superior_reference_error_is_treated_as_no_such_object() {
         let missing = b"000020D6: SvcErr: DSID-031007E5, problem 5012 (DIR_ERROR), data 0\n\0";
         assert_eq!([search_code(1, missing), search_code(80, missing)], [32, 80]);
         for other in ["00002120: SvcErr: DSID-031402FD, problem 5012 (DIR_ERROR), data 0", "not 000020D6", ""] {

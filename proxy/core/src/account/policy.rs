@@ -40,7 +40,8 @@ pub(super) enum DefaultPolicy {
     Unread,
 }
 
-/// When the policies were last modified. The greater value wins when another policy is read.
+/// When the password policies were last modified. The variants are ordered, and the greatest value among all policies
+/// is kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PolicyChange {
     #[default]
@@ -71,14 +72,16 @@ pub struct Policies {
     pub is_list_truncated: bool,
     /// True if the directory has not said which policy is the default.
     pub(super) is_default_presumed: bool,
-    /// True if the server names the policy of each account that has one, even if the entry stores no reference.
+    /// True if the server names the policy of each account that has one, even if the entry stores no
+    /// `pwdPolicySubentry`.
     pub(super) generates_references: bool,
     /// The number of sampled accounts that name a policy, minus the number that name none.
     pub(super) lead_of_references: i32,
     pub(super) last_change: PolicyChange,
     /// The lowest `pwdMaxFailure` without `pwdLockout`. slapd writes a lock at that count, but ignores it.
     pub(super) lowest_ignored_threshold: Option<u32>,
-    /// The policies inferred from early lockouts, by the folded DN of the policy that the affected accounts name.
+    /// The policies inferred from lockouts that came after fewer failures than expected, by the folded DN of the policy
+    /// that the affected accounts name.
     pub(super) observed: BTreeMap<Option<Vec<u8>>, Lockout>,
 }
 
@@ -87,12 +90,13 @@ pub struct Policies {
 pub(super) enum PolicyReference<'e> {
     Default,
     Named(&'e str),
-    /// The server generates the reference, but the entry does not store it. It is usually the default policy.
+    /// The server generates the account's `pwdPolicySubentry`, but the entry does not store it. It is usually the
+    /// default policy.
     Generated(&'e str),
-    /// The server generates references, but returns none for this entry.
+    /// The server generates `pwdPolicySubentry` values, but returns none for this entry.
     NoPolicy,
     Hidden,
-    /// The reference is hidden, but all policies of the directory can be listed.
+    /// The attribute that names the account's policy is hidden, but all policies of the directory can be listed.
     OneOfListed,
 }
 
@@ -144,7 +148,7 @@ impl Policies {
         self.named.keys().map(|dn| String::from_utf8_lossy(dn).into_owned())
     }
 
-    /// Returns true if accounts that name no policy are known to lock no sooner than the strictest one says.
+    /// Returns true if accounts that name no policy are known to lock no sooner than the strictest known policy says.
     pub fn covers_default_policy(&self) -> bool {
         self.configured.is_some() || self.default_policy != DefaultPolicy::Unread
     }

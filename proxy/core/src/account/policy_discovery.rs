@@ -205,7 +205,7 @@ pub fn questions(directory: &Directory, root: &Entry) -> Vec<(PolicyDiscoveryQue
     questions
 }
 
-/// Adds the answer to a question. An answer without entries changes nothing.
+/// Records the results of one policy discovery search. A result without entries changes nothing.
 pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries: &[Entry], answered_at: DirectoryTime) {
     let Some(first) = entries.first() else { return };
     let policies = &mut directory.policies;
@@ -250,7 +250,8 @@ pub fn learn(directory: &mut Directory, question: PolicyDiscoveryQuery, entries:
         }
         PolicyDiscoveryQuery::Expiry => directory.expiry.extend(entries.iter().map(ExpiryPolicy::of)),
         PolicyDiscoveryQuery::Domains => entries.iter().for_each(|entry| learn_domain(directory, entry)),
-        // 1 is a trust that only lets this domain's accounts into the other ([MS-ADTS] 6.1.6.7.12).
+        // A `trustDirection` of 1 is a trust that only lets this domain's accounts into the other domain ([MS-ADTS]
+        // 6.1.6.7.12).
         PolicyDiscoveryQuery::Trusts => {
             let lets_in = entries.iter().any(|trust| !matches!(trust.text("trustDirection"), Some("0" | "1")));
             directory.gaps.extend(lets_in.then_some(UnprotectedReason::OtherDomains));

@@ -98,13 +98,15 @@ pub fn fully_visible(filter: &Filter, directory: &Directory) -> Option<Filter> {
 
 /// Returns false if the entries that [`fully_visible`] matches store no value of `attribute`.
 ///
-/// At a server that generates references, the one search for an ordinary account thus also shows that it stores none.
+/// At a server that generates `pwdPolicySubentry`, a single search for an ordinary account therefore also shows that
+/// its entry does not store that attribute.
 pub fn may_be_present(attribute: &str, directory: &Directory) -> bool {
     let is_generated = directory.policies.generates_references && attribute == reference(directory.kind);
     directory.shown.contains(attribute) && !is_generated
 }
 
-/// Returns true if the policy of the account depends on whether its entry stores the reference.
+/// Returns true if the policy of the account depends on whether its entry stores `pwdPolicySubentry` or the server
+/// generates it.
 pub fn depends_on_origin_of_reference(entry: &Entry, directory: &Directory) -> bool {
     let policies = &directory.policies;
     let may_exempt = |dn| policies.get(dn).is_none_or(|policy| policy.lockout.policy().is_none());
@@ -441,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn an_active_directory_account_is_usable_only_if_its_attributes_show_that() {
+    fn an_active_directory_account_counts_as_usable_only_if_its_status_attributes_confirm_it() {
         let status = |more: &[(&str, &[&str])]| {
             let always: [(&str, &[&str]); 4] = [
                 ("objectGUID", &["a"]),
@@ -465,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_change_of_the_password_changes_the_password_version() {
+    fn only_a_password_change_changes_the_version_that_cached_failures_are_tied_to() {
         let mark = |changed: &str, failed: &str| {
             let attributes: [(&str, &[&str]); 3] =
                 [("entryUUID", &["a"]), ("pwdChangedTime", &[changed]), ("pwdFailureTime", &[failed])];

@@ -20,8 +20,8 @@ pub struct TtlRange {
 pub fn of(lockout: Lockout, ttls: Option<TtlRange>) -> Safety {
     let Lockout::After(policy) = lockout else { return Safety::NoLockout };
     let max_failures = policy.max_failures;
-    // With the cache alone, the user's last known-good password fails twice before its first full TTL. An account has
-    // only one such password.
+    // Without account state, the password that last worked for the user fails twice before it is cached for a full TTL.
+    // An account has only one such password.
     let (each, extra) = match ttls {
         None => (Some(1), 0),
         Some(ttls) => (ttls.failures_that_add_up(&policy), u32::from(counts_after(&policy, ttls.first_ttl))),

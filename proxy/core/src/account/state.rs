@@ -27,12 +27,12 @@ pub enum Unreadable {
     Hidden(&'static str),
 }
 
-/// The directory-specific facts from an entry, from which an [`AccountState`] is built.
+/// The directory-specific values from an entry, from which an [`AccountState`] is built.
 pub(super) struct EntryFacts<'e> {
     pub(super) id: &'e [u8],
     pub(super) change: PasswordChange,
     pub(super) last_write: Option<DirectoryTime>,
-    /// Distinguishes passwords whose `change` is the same.
+    /// Active Directory's `msDS-KeyVersionNumber`, which distinguishes passwords that have the same `change`.
     pub(super) key_version: Option<u32>,
     pub(super) failures: Option<u32>,
     pub(super) aged_failures: u32,
@@ -201,11 +201,13 @@ impl AccountState {
 }
 
 impl ExpiredPassword {
-    /// Returns the version under which a rejection for this expiry is stored. It changes with the password, the
-    /// expiration date, and the grace limit, because a change to any of them may make the rejected password acceptable.
+    /// Returns the password version that is stored with a cached rejection for this expired password. It changes with
+    /// the password, the expiration date, and the grace limit, because a change to any of them may make the rejected
+    /// password acceptable.
     ///
-    /// The account's own version must not change with them. It is stored and shared, and another one would pass for a new
-    /// password, which gives an attacker a new allowance.
+    /// The account's own password version must not change with the expiration date or the grace limit. It is stored and
+    /// shared between members, and a different version would pass for a new password, which resets an attacker's guess
+    /// limit.
     pub(super) fn version(self, password: PasswordVersion) -> PasswordVersion {
         let limit = self.grace_limit.map_or(-1, i64::from);
         let mut hasher = blake3::Hasher::new();

@@ -1,19 +1,21 @@
-//! Assigns each name to the member that grants its leases, by rendezvous hashing (Thaler and Ravishankar, 1998) of the
-//! name's key over the members that serve. When a member leaves, only its own names get another coordinator.
+//! Assigns each bind name to its coordinating member, which decides who may forward a bind for that name. The member is
+//! chosen by rendezvous hashing (Thaler and Ravishankar, 1998) of the name's key over the members that serve. When a
+//! member leaves, only its own names get another coordinator.
 
 use std::sync::Arc;
 
 use super::message::{KeyId, KeyIds, NodeId};
 use crate::store::{Credential, Digest, NameKey};
 
-/// The member that coordinates a name.
+/// The member that coordinates a bind name: it decides which member may forward a bind for that name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coordinator {
     Myself,
     Other(NodeId),
 }
 
-/// The members that grant leases, as this node sees them. Cheap to clone.
+/// The members that can coordinate bind names, and so permit others to forward binds, as this node sees them. Cheap to
+/// clone.
 #[derive(Clone, Debug)]
 pub struct Coordinators {
     myself: NodeId,
@@ -23,7 +25,7 @@ pub struct Coordinators {
     with_previous_key: bool,
 }
 
-/// An attempt, hashed with the key that all coordinators have.
+/// The name and password of a bind, hashed with the key that all coordinating members have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shared {
     pub key: KeyId,
@@ -32,8 +34,8 @@ pub struct Shared {
 }
 
 impl Coordinators {
-    /// Returns the view of the node `myself`. `with_previous_key` says that a member does not have the current one of `keys`
-    /// yet.
+    /// Returns the coordinating members as the node `myself` sees them. `with_previous_key` says that a member does not
+    /// have the current one of `keys` yet.
     pub fn new(
         myself: NodeId,
         others: impl IntoIterator<Item = NodeId>,
@@ -62,7 +64,7 @@ impl Coordinators {
         self.others.contains(&node)
     }
 
-    /// Returns the attempt as it is sent to other members.
+    /// Returns the hashes of a bind as they are sent to other members.
     pub fn shared(&self, credential: &Credential) -> Shared {
         // The cache hashes with the key that all members have ([`crate::store::Hasher::set_hash_with_previous_key`]).
         let key = self.keys.previous.filter(|_| self.with_previous_key).unwrap_or(self.keys.current);

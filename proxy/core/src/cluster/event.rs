@@ -8,8 +8,8 @@ use crate::search_cache::update::SearchUpdate;
 use crate::store::{Conclusion, Credential, Release, StoreEffect, Verdict};
 use crate::time::Tick;
 
-/// One connection, for its lifetime. A node sends its facts and questions on connections that it dialled, and its
-/// answers on those that the other member dialled.
+/// One connection, for its lifetime. A node sends its cache updates and questions on connections that it dialled, and
+/// its answers on those that the other member dialled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
@@ -48,11 +48,12 @@ pub enum NodeEvent {
     Learned(Vec<StoreEffect>),
     /// This node's search cache has an update for the other members.
     Searches(SearchUpdate),
-    /// Effects were dropped because too many were queued. The node must compare its facts with every member instead.
+    /// Changes of the cache were dropped because too many were queued. The node must compare its cached data with that
+    /// of every member instead.
     QueueOverflowed,
     /// A session wants to try a password at the directory, and another member is the coordinator for the name.
     Ask {
-        /// Unique within this run.
+        /// Unique until this process restarts.
         ask: AskId,
         credential: Credential,
     },
@@ -62,19 +63,19 @@ pub enum NodeEvent {
         /// The coordinator did not reply before the deadline.
         timed_out: bool,
     },
-    /// The outcome of an attempt that another member granted.
+    /// The outcome of a bind that another member, as its coordinator, allowed this node to forward.
     Concluded {
         ask: AskId,
         conclusion: Conclusion,
     },
-    /// This node's cache released another member's attempt.
+    /// This node's cache lets another member's waiting bind continue, with an answer or with permission to forward it.
     Released {
         waiter: PeerWaiter,
         release: Release,
     },
     /// The admin API sends a query to every member.
     Gather {
-        /// Unique within this run; the replies carry it.
+        /// Unique until this process restarts; the replies carry it.
         number: u64,
         /// `None` only asks each member whether it has processed everything sent to it so far.
         query: Option<Vec<u8>>,
@@ -89,7 +90,7 @@ pub enum NodeEvent {
     Rotated(KeyIds),
     /// Sent about every half second.
     Ticked,
-    /// This process is shutting down: hand over all facts and notify the other members.
+    /// This process is shutting down: hand over all cached data to the other members and notify them.
     Leave,
 }
 
@@ -102,9 +103,10 @@ pub enum Permission {
     Free,
     /// An identical attempt is under way. Keep waiting, from now on up to the request timeout.
     Waiting,
-    /// Answer the client with this verdict; do not ask the directory.
+    /// Answer the client with this response of the directory; do not ask the directory.
     Verdict(Arc<Verdict>),
-    /// The member no longer coordinates the name, or a fact known here makes its verdict outdated. Ask again.
+    /// The member no longer coordinates the name, or this node knows of a change that makes the member's answer
+    /// outdated. Ask again.
     AskAgain,
     /// The coordinator cannot decide, and asking it again would not help.
     Unable,
@@ -118,7 +120,7 @@ pub enum NodeEffect<S> {
     Send {
         links: Vec<LinkId>,
         message: Message,
-        /// A full queue may drop the message, because anti-entropy repairs the loss.
+        /// A full queue may drop the message, because the members' regular comparison of their caches repairs the loss.
         repairable: bool,
     },
     Close {
@@ -126,15 +128,15 @@ pub enum NodeEffect<S> {
         /// The reason, for the log.
         why: &'static str,
     },
-    /// Pass the decision on to the session.
+    /// Pass the coordinating member's decision on to the client session that asked for it.
     Permit {
         ask: AskId,
         permission: Permission,
     },
-    /// Release waiters of this process.
+    /// Let these waiting binds of this process continue.
     Release(Vec<(Waiter<S>, Release)>),
-    /// Changes that came from other members, for metrics and the log. They must not be sent to peers again.
-    /// Empty if the store has changed in a way that is not counted.
+    /// Changes that came from other members, for metrics and the log. They must not be sent to peers again. Empty if
+    /// the cache has changed in a way that no metric counts.
     Merged(Vec<StoreEffect>),
     /// Other members have reported only logins with passwords that were already known-good.
     Refreshed,
@@ -165,7 +167,8 @@ pub enum NodeEffect<S> {
     CoordinatorsChanged,
     /// Read `Node::members` again.
     MembersChanged,
-    /// The other members have processed all facts, or the time for it has passed. The process may end.
+    /// The other members have processed all cached data that this node has handed over, or the time for it has passed.
+    /// The process may end.
     Left,
     Count(MetricEvent),
 }
@@ -173,17 +176,17 @@ pub enum NodeEffect<S> {
 /// An event for the metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricEvent {
-    /// A fact that another member pushed was new to this node.
+    /// A cache update that another member pushed was new to this node.
     Propagated {
         /// Cluster time between sending and receiving.
         milliseconds: u64,
     },
-    /// A fact was refused because it is dated too far in the future.
+    /// A cache update from another member was rejected because it is dated too far in the future.
     RefusedFuture,
-    /// Facts were refused because the members share no hashing key.
+    /// Cache updates from another member were rejected because the members share no hashing key.
     RefusedKey,
     SyncDiffered,
     SyncSame,
-    /// The cluster clock was raised by more than the bound, and this node's failures were dropped.
+    /// The cluster clock jumped forward by more than `MAX_CLOCK_JUMP`, so this node dropped its cached failures.
     ClockJumped,
 }

@@ -1,8 +1,8 @@
 //! The other members, as seen through this node's own connections.
 //!
-//! A member is one run of a process ([`NodeId`]). It is alive while connections in both directions are up, suspect when
-//! one of them is missing, and left after it has announced its departure. It is removed a minute after its last
-//! connection broke, or immediately when the next run with the same name connects.
+//! A member is one process, from its start to its exit ([`NodeId`]). It is alive while connections in both directions
+//! are up, suspect when one of them is missing, and left after it has announced its departure. It is removed a minute
+//! after its last connection broke, or immediately when a new process with the same name connects.
 
 use std::collections::BTreeMap;
 
@@ -15,13 +15,13 @@ use super::message::{Hello, KeyIds, MemberPhase, NodeId};
 pub struct Beat(pub u64);
 
 impl Beat {
-    /// Returns the number of beats since `earlier`.
+    /// Returns the number of half-second timer ticks since `earlier`.
     pub fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 }
 
-/// Beats after which a member without connections is forgotten: 60 s.
+/// The number of half-second timer ticks after which a member without connections is forgotten: 60 s.
 pub(crate) const FORGET_AFTER_BEATS: u64 = 120;
 
 /// The state of a member, judged by its connections.
@@ -64,13 +64,14 @@ impl Member {
         }
     }
 
-    /// Returns true if the member is connected, but cannot exchange facts with this node because they share no hashing
-    /// key.
+    /// Returns true if the member is connected, but cannot exchange cache updates with this node because they share no
+    /// hashing key.
     pub fn has_different_key(&self, mine: &KeyIds) -> bool {
         self.state() == State::Alive && !share_a_key(mine, &self.keys)
     }
 
-    /// Returns the connection for facts and questions, if there is one and the member can use hashes of this node.
+    /// Returns the connection for sending cache updates and questions to the member, if there is one and the member can
+    /// use hashes of this node.
     pub fn channel(&self, mine: &KeyIds) -> Option<LinkId> {
         self.dialled.filter(|_| share_a_key(mine, &self.keys))
     }
@@ -82,7 +83,7 @@ impl Member {
     }
 }
 
-/// Returns whether two members can use each other's facts.
+/// Returns whether two members can use each other's cached data, which requires a common hashing key.
 pub(crate) fn share_a_key(one: &KeyIds, other: &KeyIds) -> bool {
     one.accepts(other.current) || other.previous.is_some_and(|key| one.accepts(key))
 }
@@ -99,7 +100,7 @@ impl Members {
     pub fn linked(&mut self, link: LinkId, direction: Direction, hello: &Hello) -> Option<LinkId> {
         let Hello { oldest: _, newest: _, features: _, cluster: _, node, name, keys, now: _, phase, entries, port: _ } =
             hello;
-        // The previous run of the same name is over, however its connections ended.
+        // The previous process with the same node name has ended, however its connections were closed.
         self.by_node.retain(|other, member| other == node || member.name != *name || member.gone.is_none());
         let member = self.by_node.entry(*node).or_insert_with(|| Member {
             node: *node,

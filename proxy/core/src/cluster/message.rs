@@ -18,8 +18,8 @@ pub const FEATURES: u64 = 0b110_1111;
 /// The feature bit of a joining member that is about to restore a state file.
 pub(crate) const RESTORING: u64 = 0b001_0000;
 
-/// One run of a member: a random number, new at every start, so that a restarted pod is never confused with its
-/// previous run.
+/// Identifies one member process: a random number, new at every start, so that a restarted pod is never confused with
+/// its previous process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct NodeId(pub u64);
 
@@ -43,10 +43,10 @@ impl KeyIds {
     }
 }
 
-/// The stage of a member's run. It only moves forward.
+/// The stage in a member's life from start to shutdown. It only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberPhase {
-    /// The member is copying the other members' facts, and serves no clients yet.
+    /// The member is copying the other members' cache entries, and serves no clients yet.
     Joining,
     Joined,
     /// The member is shutting down.
@@ -93,11 +93,12 @@ pub enum HelloRefusal {
     Other(u16),
 }
 
-/// Identifies an attempt that a member asked a lease for. The asking member chooses it, unique within its run.
+/// Identifies a request for a lease (permission to try a password at the directory). The asking member chooses it,
+/// unique until that member restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AskId(pub u64);
 
-/// The coordinator's answer to a request for a lease.
+/// The coordinating member's answer to a request for a lease (permission to try a password at the directory).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseAnswer {
     /// Ask the directory, and report the outcome.
@@ -106,26 +107,26 @@ pub enum LeaseAnswer {
     Free,
     /// An identical attempt is under way. Another answer follows.
     Waiting,
-    /// Answer the client with this verdict; do not ask the directory.
+    /// Answer the client with this earlier response of the directory; do not ask the directory.
     Verdict(Arc<Verdict>),
     /// The coordinator cannot decide: it does not have the hashing key, coordinates too many attempts, or is not
     /// serving.
     Unable,
 }
 
-/// Checksums over parts of a member's facts, used to find the facts that two members do not share. The tree has a root
-/// with 256 branches of 256 leaves each. Sums of 0 are omitted.
+/// Checksums over parts of a member's cache, used to find the entries that two members do not share. The tree has a
+/// root with 256 branches of 256 leaves each. Sums of 0 are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sums(pub Vec<(u8, u64)>);
 
-/// Identifies a comparison; chosen by the side that began it.
+/// Identifies a comparison of two members' caches; chosen by the member that began it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SyncId(pub u32);
 
-/// One leaf of the tree, with a fingerprint of each fact on it.
+/// One leaf of the tree of cache checksums, with a fingerprint of each cache entry on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leaf {
-    /// 256 times the branch, plus the leaf's place on it.
+    /// The number of the leaf's branch times 256, plus the leaf's position on that branch.
     pub index: u16,
     /// In ascending order.
     pub fingerprints: Vec<u64>,
@@ -142,14 +143,15 @@ pub struct Introduction {
 pub enum Message {
     Hello(Hello),
     Refused(HelloRefusal),
-    /// Facts, hashed with the sender's keys. Pushed as they happen, and sent in reply to `Want` and `Leaves`.
+    /// Cache entries, hashed with the sender's keys. Pushed as they are learned, and sent in reply to `Want` and
+    /// `Leaves`.
     Facts {
         /// The sender's cluster time. TTLs count from then, so the time in transit does not lengthen them.
         sent: Tick,
-        /// At most as many facts as fit in one frame.
+        /// At most as many cache entries as fit in one frame.
         facts: Vec<Fact>,
     },
-    /// Asks for everything that the other member knows, from `cursor` on.
+    /// Asks for a copy of the other member's whole cache, from `cursor` on.
     SnapshotRequest {
         /// 0 at the start, then `next` of the last part.
         cursor: u64,
@@ -161,44 +163,48 @@ pub enum Message {
         /// The cursor of the next request; `None` in the last part.
         next: Option<u64>,
     },
-    /// Begins a comparison of all facts that were created no later than `cut` and do not expire soon.
+    /// Begins a comparison of the two members' caches. It covers all entries that were created no later than `cut` and
+    /// do not expire soon.
     Compare {
         sync: SyncId,
         cut: Tick,
-        /// The sum at the root of the tree.
+        /// The checksum at the root of the sender's Merkle tree, which covers all compared cache entries.
         root: u64,
     },
-    /// The answer to `Compare` if the sums are equal.
+    /// The answer to `Compare` if the checksums of the two caches are equal.
     Same {
         sync: SyncId,
     },
-    /// The answer to `Compare` if the sums differ: the sums of the sender's branches.
+    /// The answer to `Compare` if the checksums of the two caches differ: the checksums of the branches of the sender's
+    /// Merkle tree.
     Branches {
         sync: SyncId,
         sums: Sums,
     },
-    /// Asks for the sums of the leaves on these branches.
+    /// Asks for the checksums of the leaves on these branches of the Merkle tree.
     Descend {
         sync: SyncId,
         cut: Tick,
         branches: Vec<u8>,
     },
-    /// The sums of the leaves on one branch. The answer to `Descend` is one such message for each branch.
+    /// The checksums of the leaves on one branch of the Merkle tree. The answer to `Descend` is one such message for
+    /// each branch.
     LeafSums {
         sync: SyncId,
         branch: u8,
         sums: Sums,
-        /// This was the last branch asked for.
+        /// True if this is the last of the branches that `Descend` asked for.
         last: bool,
     },
-    /// The fingerprints of the sender's facts on leaves that differ. The other side sends the facts that the sender
-    /// lacks, and then asks with `Want` for those that it lacks itself.
+    /// The fingerprints of the sender's cache entries on Merkle tree leaves that differ. The other side sends the
+    /// entries that the sender lacks, and then asks with `Want` for those that it lacks itself.
     Leaves {
         sync: SyncId,
         cut: Tick,
         leaves: Vec<Leaf>,
     },
-    /// The answer to `Leaves`, after the facts: the fingerprints of the facts that its sender lacks.
+    /// The answer to `Leaves`, sent after the cache entries that the other side lacks: the fingerprints of the entries
+    /// that the sender of this message lacks.
     Want {
         sync: SyncId,
         leaves: Vec<Leaf>,
@@ -216,12 +222,13 @@ pub enum Message {
         ask: AskId,
         answer: LeaseAnswer,
     },
-    /// The outcome of a granted attempt.
+    /// The outcome of a bind that the coordinating member allowed the sender to forward to the directory.
     Concluded {
         ask: AskId,
         conclusion: Conclusion,
     },
-    /// The sender no longer waits for an answer. If the attempt was granted, it was not made.
+    /// The sender no longer waits for an answer to its `Ask`. If permission was granted, the sender has not forwarded
+    /// the bind.
     Withdraw {
         ask: AskId,
     },

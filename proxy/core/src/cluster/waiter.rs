@@ -1,9 +1,9 @@
-//! The waiters in a process's cache.
+//! The binds that wait in a process's cache for the result of an identical bind.
 
 use super::message::{AskId, NodeId};
 
-/// The receiver of a waiting bind's result: a verdict, or permission to ask the directory. `S` reaches a session of
-/// this process.
+/// The receiver of a waiting bind's result: the directory's response to an identical bind, or permission to ask the
+/// directory. `S` reaches a session of this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Waiter<S> {
     Session(S),

@@ -1,9 +1,10 @@
 //! Cluster-wide locks on an account, which let only one bind at a time go to the directory. They are mutexes of the
 //! proxy, and have nothing to do with an account that the directory has locked.
 //!
-//! A lock reuses the single-flight of the store: it is the lease of a made-up name and password. That attempt always
-//! ends as after a transport error, so nothing is recorded and the next waiter gets the lease, whichever member it
-//! waits at. Members of all releases must agree on the bytes in this file.
+//! A lock reuses the single-flight of the store: holding the lock means holding the lease (the sole right to forward a
+//! bind) for a made-up name and password. That attempt always ends as after a transport error, so nothing is recorded
+//! and the next waiter gets the lease, whichever member it waits at. Members of all releases must agree on the bytes in
+//! this file.
 
 use std::time::Duration;
 
@@ -11,9 +12,9 @@ use crate::store::PasswordTag;
 use crate::store::record::RecordKey;
 use crate::time::Tick;
 
-/// Members that cannot reach each other cannot share a lock, so two of them could read the same counter and both use
-/// the last attempt. They take turns by the clock instead: each sends unknown passwords only in its own time slice,
-/// which has this length.
+/// Members that cannot reach each other cannot share a lock, so two of them could read the same failure count and both
+/// use the last attempt before a lockout. They take turns by the clock instead: each sends unknown passwords only in
+/// its own time slice, which has this length.
 pub const SLICE: Duration = Duration::from_millis(100);
 
 const BUDGET_PASSWORD: &[u8] = b"turn";
@@ -32,7 +33,7 @@ pub enum AccountLock {
 }
 
 impl AccountLock {
-    /// Returns the made-up name and password whose lease implements this lock.
+    /// Returns the made-up name and password that stand for this lock in the store's single-flight mechanism.
     pub fn login(self) -> (Vec<u8>, Vec<u8>) {
         let (record_key, password) = match self {
             Self::Budget(record_key) => (record_key, BUDGET_PASSWORD.to_vec()),
@@ -42,8 +43,9 @@ impl AccountLock {
     }
 }
 
-/// Returns the bytes to hash for a client's password. They differ from it only if the client has sent the made-up name
-/// and password of a lock: its bind would otherwise hold that lock, and its failure would be cached for it.
+/// Returns the bytes to hash for a client's password. They differ from the password only if the client has sent the
+/// made-up name and password that stand for an account lock. Otherwise, that client's bind would hold the lock, and its
+/// failure would be cached as the lock's result.
 #[inline]
 pub fn escape_lock_password<'p>(name: &[u8], password: &'p [u8]) -> &'p [u8] {
     if password == BUDGET_PASSWORD && name.contains(&0) { b"\0turn" } else { password }
@@ -65,7 +67,7 @@ mod tests {
     use crate::account::AccountId;
 
     #[test]
-    fn the_bytes_that_identify_a_lock_are_the_same_in_all_releases() {
+    fn the_bytes_that_identify_an_account_mutex_are_the_same_in_all_releases() {
         let account = RecordKey::Account(AccountId([7; 16]));
         let name = [&b"\0account "[..], &[7; 16]].concat();
         assert_eq!(AccountLock::Budget(account).login(), (name.clone(), b"turn".to_vec()));
@@ -73,14 +75,14 @@ mod tests {
     }
 
     #[test]
-    fn a_client_cannot_take_a_lock_by_sending_its_name_and_password() {
+    fn a_client_cannot_take_an_account_mutex_by_binding_with_the_made_up_name_and_password_behind_it() {
         assert_eq!(escape_lock_password(b"\0account x", b"turn"), b"\0turn");
         assert_eq!(escape_lock_password(b"\0account x", b"other"), b"other");
         assert_eq!(escape_lock_password(b"uid=alice", b"turn"), b"turn");
     }
 
     #[test]
-    fn a_member_may_start_an_attempt_only_in_the_first_half_of_its_time_slice() {
+    fn a_partitioned_member_may_forward_a_bind_only_in_the_first_half_of_its_time_slice() {
         let waits =
             [900, 1_099, 1_100, 1_149, 1_150, 1_199].map(|now| time_until_own_slice(2, 3, Tick(now)).as_millis());
         assert_eq!(waits, [200, 1, 0, 0, 250, 201]);

@@ -1,4 +1,4 @@
-//! A small cache of what the last read has shown for each name, so that not every bind has to read its account.
+//! A small cache of what the last account read has shown for each name, so that not every bind has to read its account.
 
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -14,7 +14,8 @@ use crate::store::record::{RecordKey, ServerTags};
 use crate::store::{BindCache, NameKey};
 use crate::time::Tick;
 
-/// The number of names whose last read is kept. Two that share a bucket replace each other, which costs one more read.
+/// The number of names whose last account read is kept. Two names that share a hash bucket replace each other, which
+/// costs one more read.
 const BUCKETS: usize = 4096;
 
 /// One read of an account, on the connection that carries the bind.
@@ -22,7 +23,7 @@ const BUCKETS: usize = 4096;
 pub struct Read {
     pub found: Found,
     pub server: ServerTags,
-    /// `None` if the server could not be asked about itself.
+    /// `None` if the type of the directory server could not be determined by querying it.
     pub kind: Option<Kind>,
     /// The policy that the server has for accounts in general, if it is known.
     pub lockout: Option<Lockout>,
@@ -32,8 +33,8 @@ pub struct Read {
 #[expect(clippy::large_enum_variant, reason = "nearly every read finds an account")]
 pub enum Found {
     Account(AccountState),
-    /// No account was found for the name. The directory may still count its failures for one, if it understands a form
-    /// of the name that the proxy does not.
+    /// No account was found for the name. The directory may still count the name's failures against an account, if it
+    /// understands a form of the name that the proxy does not.
     Nobody,
     Unreadable,
     /// The read has failed temporarily, usually because the directory did not respond in time.
@@ -48,7 +49,8 @@ impl Read {
         }
     }
 
-    /// Returns the key of the record that this name's attempts belong in, or `None` if the read has failed.
+    /// Returns the key of the record (the members' shared history of an account) that this name's bind attempts belong
+    /// in, or `None` if the read has failed.
     pub(super) fn record_key(&self, name: NameKey) -> Option<RecordKey> {
         match &self.found {
             Found::Account(state) => Some(RecordKey::Account(state.account)),
@@ -96,7 +98,7 @@ impl Threshold {
     }
 }
 
-/// The last read of each name that was seen lately.
+/// The last account read of each name that was seen lately.
 pub struct Accounts {
     /// Allocated on first use, so a proxy that reads no accounts never pays for it.
     cached: OnceLock<Box<[Mutex<Option<LastRead>>]>>,
@@ -106,7 +108,7 @@ pub struct Accounts {
     pub(super) locked: LockedAccounts,
 }
 
-/// What the last read of a name has shown.
+/// What the last read of a name's account has shown.
 #[derive(Clone, Copy)]
 pub(super) struct LastRead {
     name: NameKey,
@@ -116,7 +118,8 @@ pub(super) struct LastRead {
     pub(super) threshold: Threshold,
     /// True if this read has failed temporarily.
     was_late: bool,
-    /// True if this read has left no attempt for a stale password. See [`Accounts::throttle_stale`].
+    /// True if this read shows too many failures to forward a stale password (an old one that a device keeps sending).
+    /// See [`Accounts::throttle_stale`].
     pub(super) throttles_stale: bool,
     /// See [`decide::age_of_reset`].
     pub(super) age_of_reset: Option<Duration>,
@@ -125,8 +128,8 @@ pub(super) struct LastRead {
 }
 
 impl LastRead {
-    /// Returns whether a failure that was stored under `version` can be repeated from the cache, or `None` if its TTL
-    /// decides.
+    /// Returns whether a failure that was cached under the password version `version` may still be used to reject
+    /// binds, or `None` if its TTL decides.
     ///
     /// A read older than `within` (`checkSeconds`) is not enough, and the account is read again. Otherwise, a user who
     /// tried a new password just before the help desk set it would be rejected, although the password is correct by
@@ -144,7 +147,8 @@ impl LastRead {
         self.age_of_reset.is_some_and(|age| age < self.at.since(sent))
     }
 
-    /// Returns true if it is time to look for a reset again. An account that cannot be read at all is retried rarely.
+    /// Returns true if it is time to read the account again to look for a password reset. An account that cannot be
+    /// read at all is retried rarely.
     pub(super) fn is_outdated(&self, within: Duration, now: Tick) -> bool {
         let is_unreadable = self.current_version.is_none() && !self.was_late;
         !self.is_within(if is_unreadable { within.max(POLICY_DISCOVERY_INTERVAL) } else { within }, now)
@@ -190,7 +194,8 @@ impl Accounts {
         is_missing && !cache.shards().has_logged_in(name)
     }
 
-    /// Returns the record by which the binds of this name are judged while its account cannot be read.
+    /// Returns the key of the record (the members' shared history of failures and logins) that decides about this
+    /// name's binds while its account cannot be read.
     pub fn record_key_without_read<W>(&self, cache: &BindCache<W>, name: NameKey) -> RecordKey {
         cache.record_key_of(name).or_else(|| self.id(&name).map(RecordKey::Account)).unwrap_or(RecordKey::Name(name))
     }
@@ -238,8 +243,8 @@ impl Accounts {
             },
         };
         match read.state() {
-            // The directory's response must confirm an assumed lockout first. Otherwise, an old password would fail
-            // once more.
+            // If the lockout is only inferred from an assumed threshold, a bind response from the directory must
+            // confirm it first. Otherwise, an old password would fail once more.
             Some(state) if state.is_lock_assumed() && self.locked.since(state.account, now).is_none() => {}
             Some(state) if state.checks_no_password() => self.locked.note(state.account, now),
             Some(state) => self.locked.remove(state.account),
@@ -269,9 +274,9 @@ impl Accounts {
         }
     }
 
-    /// Returns true if it is time to read the lockout policy of this name's account again. Once the name has been read,
-    /// only the first caller in each interval gets true, so that a busy account causes one read and not one for each
-    /// login.
+    /// Returns true if it is time to read the lockout policy of this name's account again. Once the account has been
+    /// read, only the first caller in each interval gets true, so that a busy account causes one read and not one for
+    /// each login.
     pub(super) fn claim_policy_read(&self, name: &NameKey, now: Tick) -> bool {
         let mut bucket = self.bucket(name).lock();
         let Some(cached) = bucket.as_mut().filter(|cached| cached.name == *name) else { return true };

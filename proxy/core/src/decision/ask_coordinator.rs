@@ -1,5 +1,5 @@
-//! Asks for a lease before a bind goes to the directory, so that an incorrect password which arrives at three members
-//! at once fails once and not three times.
+//! Asks for a lease (permission from the coordinating member) before a bind goes to the directory, so that an incorrect
+//! password which arrives at three members at once fails once and not three times.
 //!
 //! The *coordinator* is the member that grants the leases for a name (see [`crate::cluster::coordinators`]). The rules are
 //! pure, so that sessions and the simulation share them.
@@ -49,7 +49,7 @@ pub enum LeaseResult {
     Granted,
     /// The coordinator granted the lease after an identical bind had finished.
     Waited,
-    /// The coordinator already had the verdict.
+    /// The coordinator already had the directory's response for this name and password.
     Verdict,
     /// The bind was forwarded without a lease, because no coordinator could answer in time.
     Unleased,
@@ -62,11 +62,11 @@ pub enum LeaseResult {
 pub enum CoordinatorAnswer {
     /// Ask the directory.
     Go,
-    /// Answer with the verdict of an identical attempt.
+    /// Answer with the directory's response to an identical bind.
     Verdict(Arc<Verdict>),
     /// Reject the bind, because `Strict` does not allow it without a coordinator.
     Busy,
-    /// Refuse the bind, because an identical attempt exceeded the request timeout.
+    /// Reject the bind, because an identical attempt exceeded the request timeout.
     TimedOut,
 }
 
@@ -111,7 +111,7 @@ impl AskCoordinator {
         }
     }
 
-    /// Processes the absence of a reply until [`Self::due`].
+    /// Handles the timeout when the coordinator has not replied by [`Self::due`].
     pub fn late(&mut self, now: ProcessTick) -> AskCoordinatorStep {
         if now >= self.give_up_at {
             AskCoordinatorStep::Decided(CoordinatorAnswer::TimedOut, LeaseResult::Waited)
@@ -134,7 +134,7 @@ mod tests {
     const LIMIT: Duration = Duration::from_secs(10);
 
     #[test]
-    fn a_bind_proceeds_without_a_lease_after_two_coordinators_time_out() {
+    fn a_bind_is_forwarded_without_coordination_after_two_coordinators_time_out() {
         let mut attempt = AskCoordinator::new(false, ProcessTick(0), LIMIT);
         assert_eq!(attempt.due(), ProcessTick(100));
         assert_eq!(attempt.late(ProcessTick(100)), AskCoordinatorStep::Ask);
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bind_proceeds_without_a_lease_if_the_coordinator_cannot_decide() {
+    fn a_bind_is_forwarded_without_coordination_if_the_coordinator_cannot_decide() {
         let step = AskCoordinator::new(false, ProcessTick(0), LIMIT).told(Permission::Unable, ProcessTick(1));
         assert_eq!(step, AskCoordinatorStep::Decided(CoordinatorAnswer::Go, LeaseResult::Unleased));
     }

@@ -1,4 +1,5 @@
-//! The accounts whose last read has shown that the directory checks no password.
+//! The accounts whose last read has shown that the directory rejects every password unchecked, because the account is
+//! locked or disabled.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,8 @@ const RETENTION: Duration = Duration::from_secs(86_400);
 /// The time for which a successful login outweighs the lockout that the entry shows.
 const TRUST_IN_LOGIN: Duration = Duration::from_secs(60);
 
-/// Unlike the last read of a name, an entry cannot be displaced by binds for other names.
+/// The set of locked accounts. Unlike in the cache of account reads, an entry here cannot be displaced by binds for
+/// other names.
 #[derive(Default)]
 pub(super) struct LockedAccounts {
     /// Lets every bind skip the lookup while no account is locked.

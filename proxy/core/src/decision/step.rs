@@ -22,12 +22,12 @@ use crate::store::{
 };
 use crate::time::Tick;
 
-/// The timeout for getting a login slot. After it, the bind proceeds without one ([`SlotResult::Missed`]), because a
-/// service must not stall while some of its logins hang at one server.
+/// The timeout for getting one of an account's slots for concurrent logins. After it, the bind proceeds without one
+/// ([`SlotResult::Missed`]), because a service must not stall while some of its logins hang at one server.
 pub const LOGIN_SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Gives a flow access to its member and to the bind. The flow keeps no data from the driver between steps, so no
-/// password leaves the driver.
+/// Gives a flow (the state machine of one bind) access to its member and to the bind. The flow keeps no data from the
+/// driver between steps, so no password leaves the driver.
 pub trait Driver {
     /// The sending half of a channel. It stays in the store while a bind waits for an identical one.
     type Waiter;
@@ -40,12 +40,12 @@ pub trait Driver {
     /// Returns the cluster time.
     fn now(&self) -> Tick;
     fn new_waiter(&self) -> (Self::Waiter, Self::Ticket);
-    /// Returns true if another member grants the leases for this name.
+    /// Returns true if another member coordinates the binds of this name.
     fn is_owned_by_peer(&self, credential: &Credential) -> bool;
     /// Returns the number of members, including this one.
     fn members(&self) -> u32;
 
-    /// Returns `None` without `spraying`.
+    /// Returns the check for password spraying, or `None` if `spraying` is not configured.
     fn sprays(&self) -> Option<&dyn SprayCheck> {
         None
     }
@@ -82,7 +82,7 @@ pub struct Protection {
     /// `checkSeconds`: for how long a read of an account is used before it is read again. `None` without `directory`.
     pub reread_after: Option<Duration>,
     pub soft_lockout: Option<SoftLockout>,
-    /// True in shadow mode, which sends every bind and only counts what it would have refused.
+    /// True in shadow mode, which sends every bind and only counts what it would have rejected.
     pub is_shadow: bool,
 }
 
@@ -91,8 +91,9 @@ impl Protection {
         self.reread_after.is_some()
     }
 
-    /// Returns `None` in shadow mode. Every bind is sent there, so the directory's counter includes the failures that
-    /// `Enforce` would have prevented, and does not show what `Enforce` would have throttled.
+    /// Returns the soft lockout settings, or `None` in shadow mode. Every bind is sent there, so the directory's
+    /// failure count includes the failures that `Enforce` would have prevented, and does not show what `Enforce` would
+    /// have throttled.
     pub(super) fn enforced_soft_lockout(&self) -> Option<&SoftLockout> {
         self.soft_lockout.as_ref().filter(|_| self.reads_accounts() && !self.is_shadow)
     }
@@ -112,15 +113,15 @@ pub enum Step<Ticket> {
     AwaitIdentical(Ticket),
     /// Ask the coordinator of the name ([`super::ask_coordinator`]), and report [`StepResult::CoordinatorAnswered`].
     AskCoordinator,
-    /// Release any earlier lock and slot, pause for `after`, wait for this lock, and report [`StepResult::Locked`] or
-    /// [`StepResult::LockedWithoutWaiting`]. Hold it until the flow has ended and its [`Output`] has been passed on, so that the
-    /// next holder knows this bind's result.
+    /// Release any earlier account mutex and login slot, pause for `after`, wait for this mutex, and report
+    /// [`StepResult::Locked`] or [`StepResult::LockedWithoutWaiting`]. Hold it until the flow has ended and its
+    /// [`Output`] has been passed on, so that the next holder knows this bind's result.
     Lock {
         lock: AccountLock,
         after: Duration,
     },
-    /// Release any earlier slot, wait up to [`LOGIN_SLOT_TIMEOUT`] for one of these slots, and report
-    /// [`StepResult::Slot`]. Hold the slot until the flow has ended, like a lock.
+    /// Release any earlier login slot, wait up to [`LOGIN_SLOT_TIMEOUT`] for one of these slots, and report
+    /// [`StepResult::Slot`]. Hold the slot until the flow has ended, like an account mutex.
     TakeSlot(Slots),
     /// Pause for `after`, read the account on the connection that carries the bind, and report [`StepResult::Read`].
     Read {
@@ -147,11 +148,11 @@ pub enum Step<Ticket> {
 /// The result of a [`Step`].
 #[derive(Debug)]
 pub enum StepResult {
-    /// `None` if the other bind took too long.
+    /// The wait for another bind has ended. `None` if that bind took too long.
     Released(Option<Release>),
     CoordinatorAnswered(CoordinatorAnswer),
     Locked(Result<(), FlowError>),
-    /// The lock was free, and the bind still has the connection of its last read.
+    /// The account's mutex was free, and the bind still has the connection of its last account read.
     LockedWithoutWaiting,
     Slot(SlotResult, LoginRate),
     /// `None` if there is no connection to a directory.
@@ -168,7 +169,7 @@ pub enum RefusalReason {
     /// Soft lockout throttles the password. For the first password that is throttled at the current failure count,
     /// `began_at` holds that count.
     Throttled { began_at: Option<u32> },
-    /// No account has the name, and the soft lockout refuses such names.
+    /// No account has the name, and the soft lockout rejects such names.
     NoAccount,
     /// The password has failed for many other accounts.
     Sprayed,
@@ -204,7 +205,8 @@ pub struct BindOutcome {
     pub has_helped_to_lock: bool,
     /// Set if the account was locked after the bind.
     pub at_lock: Option<BindAtLock>,
-    /// The time that the directory has written for the failure, if the reads around it came from one server.
+    /// The time that the directory has written for the failure, if the account reads before and after the bind came
+    /// from one server.
     pub clock_sample: Option<ClockSample>,
     /// Set if only the answer has shown that the bind put its account at risk.
     pub unprotected: Option<UnprotectedAttempt>,
@@ -212,8 +214,8 @@ pub struct BindOutcome {
     pub invisible: Option<Sign>,
     /// True if a rejection that says nothing about the password concerns a real account, and not an invented name.
     pub is_uncached_rejection: bool,
-    /// True if the name is known to have logged in, now or earlier. A successful read is no proof of that: any client
-    /// can make the proxy read the entry of a contact.
+    /// True if the name is known to have logged in, now or earlier. A successful account read is no proof of that: any
+    /// client can make the proxy read the entry of a contact.
     pub has_logged_in: bool,
 }
 
@@ -243,7 +245,7 @@ pub struct Output<Waiter> {
     pub outcome: Option<BindOutcome>,
     pub effects: Vec<StoreEffect>,
     pub released: Vec<(Waiter, Release)>,
-    /// The outcome to report to the coordinator of the name, if it granted a lease for the bind.
+    /// The outcome to report to the coordinator of the name, if it gave permission to forward the bind.
     pub conclusion: Option<Conclusion>,
 }
 

@@ -1,5 +1,6 @@
-//! The times of the last changes. A change only raises a timestamp, so its cost does not depend on how many answers it
-//! invalidates, and it also covers answers that are still in flight.
+//! The times of the last *changes* (writes and flushes) that invalidate cached search results. A change only raises a
+//! timestamp, so its cost does not depend on how many results it invalidates, and it also covers results that are still
+//! in flight.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -31,12 +32,12 @@ pub(super) struct Invalidations {
     any_write: Tick,
     names: BTreeMap<Bucket, Tick>,
     flushed: Tick,
-    /// The latest of all these times.
+    /// The time of the latest write or flush, whatever it invalidated.
     latest: Tick,
 }
 
 impl Invalidations {
-    /// Returns invalidations that cover every request up to `until`.
+    /// Returns a state in which the result of every search that began up to `until` is invalid.
     pub(super) fn new(until: Tick) -> Self {
         Self { rules: [until; _], any_write: until, names: BTreeMap::new(), flushed: Tick(0), latest: until }
     }
@@ -59,7 +60,7 @@ impl Invalidations {
         }
     }
 
-    /// Returns the kind of change that covers a request which began at `began`.
+    /// Returns the kind of write or flush, if any, that invalidates the result of a search which began at `began`.
     pub(super) fn covering(&self, question: &CacheQuery, began: Tick) -> Option<SearchRemoval> {
         if began > self.latest {
             return None;

@@ -13,13 +13,13 @@ use super::update::Answer;
 /// Room for the usual last message, so that an answer of one entry needs one allocation.
 const RESULT_BYTES: usize = 24;
 
-/// The answer must not be kept, and the recording must be dropped.
+/// The search result must not be cached, and the messages that were collected so far must be dropped.
 pub struct NotCacheable;
 
 #[derive(Default)]
 pub struct Recording {
     bytes: Vec<u8>,
-    /// The bytes up to here are entries without a secret.
+    /// The number of collected bytes that have been checked, and hold only entries without secret attributes.
     checked: usize,
     /// The header of the next entry, which has only partly arrived.
     unfinished: Option<Peek>,
@@ -62,7 +62,8 @@ impl Recording {
     }
 }
 
-/// Returns true if this member would have kept another member's answer too, and for as long.
+/// Returns true if this member's own `rule` would have cached the search result that another member sent, and for as
+/// long.
 pub fn would_keep(answer: &Answer, rule: &SearchRule) -> bool {
     let mut recording = Recording::default();
     for (message, peek) in answer.messages() {

@@ -36,7 +36,7 @@ pub enum Mismatch {
     Identities,
 }
 
-/// A search and its identity. Names are folded only if a rule gets that far, and once for all rules.
+/// A search and its identity. Names are normalized only if a rule needs to compare them, and once for all rules.
 pub struct ParsedSearch<'a> {
     pub(super) identity: Identity<'a>,
     pub(super) request: &'a SearchRequest<'a>,
@@ -53,7 +53,7 @@ impl<'a> ParsedSearch<'a> {
         self.base.get_or_init(|| Dn::parse(self.request.base)).as_ref()
     }
 
-    /// Returns the folded name, or `None` for an anonymous client.
+    /// Returns the client's normalized bind name, or `None` for an anonymous client.
     pub(super) fn name(&self) -> Option<&[u8]> {
         match self.identity {
             Identity::Anonymous => None,
@@ -75,7 +75,7 @@ pub struct Rule {
 }
 
 impl Rule {
-    /// Returns `None` for a rule that the loader of the configuration refuses.
+    /// Returns `None` for a rule that the configuration loader rejects.
     pub fn new(config: &SearchRule) -> Option<Self> {
         let folded = |name: &String| {
             (name != SearchRule::ANONYMOUS).then(|| FoldedName::new(name.as_bytes()).as_bytes().to_vec())
@@ -116,8 +116,8 @@ impl Rule {
         }
     }
 
-    /// Returns whether writing `entry` may change the answers. An entry above a subtree counts, because it may hold the
-    /// access rules.
+    /// Returns whether writing `entry` may change the results of this rule's searches. An entry above a subtree counts,
+    /// because it may hold the access rules.
     pub(super) fn depends_on(&self, entry: &Dn) -> bool {
         self.depends_on.as_ref().is_none_or(|subtrees| subtrees.iter().any(|subtree| !subtree.is_apart_from(entry)))
     }

@@ -1,5 +1,5 @@
-//! The rules and the hashing key of one configuration. They turn a search into a cache query, and a write into its
-//! scope.
+//! The rules and the hashing key of one configuration. They turn a search into a cache query, and a write into the set
+//! of cached results that it invalidates.
 
 use std::hash::{DefaultHasher, Hasher as _};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::store::Keys;
 /// an update.
 const KEY_CONTEXT: &str = "bindproxy 2026 search cache: keys of answers";
 
-/// Limit for a request that is compared with the rules.
+/// The maximum size of a search request that is compared with the cache rules.
 pub const MAX_REQUEST_BYTES: usize = 16 * 1024;
 
 /// Input up to this length is hashed in one call, without blake3's incremental state of 2 KB.
@@ -39,8 +39,8 @@ impl RuleSet {
         let rules = rules.collect::<Option<Vec<_>>>().filter(|rules| !rules.is_empty())?;
         let key = keys.derived(KEY_CONTEXT).into_iter().next()?;
         let mut rule_set = Self { id: RuleSetId::default(), config: config.clone(), rules, key };
-        // `DefaultHasher` may differ between compilers. Including one of its hashes gives such builds another ID, so
-        // that they do not misread each other's buckets.
+        // `DefaultHasher` may differ between compilers. Including one of its hashes gives such builds different rule
+        // set IDs, so that they do not misread each other's short hashes of names.
         let described = serde_json::to_vec(&(&config.rules, rule_set.name_hash(KEY_CONTEXT.as_bytes()))).ok()?;
         rule_set.id =
             RuleSetId(u64::from_le_bytes(*blake3::keyed_hash(&rule_set.key, &described).as_bytes().first_chunk()?));
@@ -52,7 +52,8 @@ impl RuleSet {
         u8::try_from(self.rules.iter().position(|rule| rule.mismatch(search).is_none())?).ok()
     }
 
-    /// Returns `None` if the answer must not be cached, although `rule` matches the search.
+    /// Returns the cache query for a search, or `None` if its result must not be cached although `rule` matches the
+    /// search.
     pub fn question(&self, rule: u8, search: &ParsedSearch<'_>) -> Option<CacheQuery> {
         if !may_be_kept(search.request) {
             return None;
@@ -100,7 +101,7 @@ impl RuleSet {
         hasher.finish()
     }
 
-    /// Returns what adding or modifying `entry` may change.
+    /// Returns which cached search results may be invalidated by adding or modifying `entry`.
     pub fn reach_of(&self, entry: &Dn) -> ChangeScope {
         let concerned = self.rules.iter().enumerate().filter(|(_, rule)| rule.depends_on(entry));
         ChangeScope::Written(concerned.fold(0, |bits, (position, _)| bits | 1 << position))

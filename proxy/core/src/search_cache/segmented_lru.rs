@@ -12,7 +12,8 @@ use super::update::{Answer, Key};
 /// What an answer costs besides its bytes: its record, two allocations, and its share of tables that grow by doubling.
 const OVERHEAD_BYTES: usize = 256;
 
-/// Each queue is a ring. The slot with the queue's number is empty, and stands between its newest and its oldest answer.
+/// Each of the two LRU queues is a circular list. The slot whose index is the queue's number holds no answer, and links
+/// the queue's newest answer to its oldest.
 #[derive(Clone, Copy)]
 enum Queue {
     New = 0,
@@ -21,7 +22,7 @@ enum Queue {
 
 struct Slot {
     answer: Option<Arc<Answer>>,
-    /// A copy, so that the index can grow without touching the answers.
+    /// A copy of the hash of the answer's key, so that the index can grow without touching the answers.
     hash: u64,
     queue: Queue,
     older: u32,
@@ -65,7 +66,7 @@ impl SegmentedLru {
         self.index.find(key.0 as u64, |&slot| self.get(slot).is_some_and(|answer| answer.question.key == key)).copied()
     }
 
-    /// Notes a hit.
+    /// Notes a cache hit for the answer in this slot.
     pub(super) fn touch(&mut self, slot: u32) {
         self.unlink(slot);
         self.link(slot, Queue::Used);

@@ -25,7 +25,7 @@ pub struct Store<Waiter> {
     rule_set: RuleSetId,
     lru: SegmentedLru,
     invalidations: Invalidations,
-    /// At most one for each outstanding search of a session.
+    /// The searches that are in flight. There is at most one for each outstanding search of a session.
     flights: HashTable<SearchFlight<Waiter>>,
     last_flight: FlightId,
     removed: Removed,
@@ -68,8 +68,8 @@ impl<Waiter> Store<Waiter> {
     /// Restarts the cache under another rule set. Returns the old answers, so that they can be freed outside a lock.
     pub fn reset(&mut self, rule_set: RuleSetId, max_bytes: usize) -> SegmentedLru {
         self.rule_set = rule_set;
-        // The rules may have other positions now, and a write may still be going on. So let the latest change cover all
-        // rules.
+        // The rules may have other positions now, and a write may still be going on. So let the latest write or flush
+        // invalidate the results of all rules.
         self.invalidations = Invalidations::new(self.invalidations.latest());
         std::mem::replace(&mut self.lru, SegmentedLru::new(max_bytes))
     }
@@ -99,7 +99,7 @@ impl<Waiter> Store<Waiter> {
         }
     }
 
-    /// Ends a flight, and returns the searches that wait for it.
+    /// Ends a search that was in flight, and returns the identical searches that wait for it.
     pub fn finish(&mut self, key: Key, id: FlightId) -> Vec<Waiter> {
         let flight = self.flights.find_entry(key.0 as u64, |flight| flight.id == id);
         flight.map(|flight| flight.remove().0.waiters).unwrap_or_default()
@@ -107,7 +107,7 @@ impl<Waiter> Store<Waiter> {
 
     /// Caches an answer, unless it is outdated or already cached. Returns whether it was added.
     pub fn insert(&mut self, answer: &Arc<Answer>, now: Tick) -> bool {
-        // An answer that is dated in the future would survive all changes until then.
+        // An answer that is dated in the future would survive all invalidations until then.
         let is_valid = answer.question.rule_set == self.rule_set
             && answer.began <= now
             && self.removal_reason(answer, now).is_none();
@@ -123,8 +123,8 @@ impl<Waiter> Store<Waiter> {
             ChangeScope::Written(_) => ChangeScope::WRITTEN_ANYWHERE,
             ChangeScope::FlushedName(_) | ChangeScope::FlushedAll => ChangeScope::FlushedAll,
         };
-        // The other member's clock may be behind. The change must still cover every request that this member has sent
-        // so far.
+        // The other member's clock may be behind. Its write or flush must still invalidate the result of every request
+        // that this member has sent so far.
         self.invalidations.set(scope, until.max(now));
     }
 
@@ -140,7 +140,7 @@ impl<Waiter> Store<Waiter> {
         &self.lru
     }
 
-    /// Returns what was removed since the last call.
+    /// Returns how many cached answers were removed since the last call, by rule and reason.
     pub fn take_removed(&mut self) -> Removed {
         std::mem::replace(&mut self.removed, [[0; _]; _])
     }

@@ -1,4 +1,5 @@
-//! Answers and changes, as the store holds them and as members send them to each other.
+//! Search results (*answers*) and the writes and flushes that invalidate them (*changes*), as the store holds them and
+//! as members send them to each other.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,8 +12,8 @@ use crate::time::Tick;
 /// The longest answer that is sent to other members.
 pub const MAX_SHARED_BYTES: usize = 16 * 1024;
 
-/// Identifies the rules together with the hashing key. Keys, numbers of rules and buckets have a meaning only under the
-/// same rule set. The default stands for a process without rules.
+/// Identifies the rules together with the hashing key. Cache keys, rule numbers, and short hashes of names have a
+/// meaning only under the same rule set. The default stands for a process without rules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RuleSetId(pub u64);
 
@@ -20,7 +21,7 @@ pub struct RuleSetId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Key(pub u128);
 
-/// A short hash of a name. Flushing a name also removes the answers of the few others in its bucket.
+/// A short hash of a name. Flushing a name also removes the answers of the few other names with the same short hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Bucket(pub u16);
 
@@ -29,7 +30,7 @@ pub struct Bucket(pub u16);
 pub struct CacheQuery {
     pub rule_set: RuleSetId,
     pub key: Key,
-    /// The position of its rule.
+    /// The position of the search's rule in the configuration.
     pub rule: u8,
     /// True if every write removes the answer, whatever the rule says.
     pub depends_on_everything: bool,
@@ -81,7 +82,8 @@ impl fmt::Debug for Answer {
 /// A write or a flush. It removes the answers within `scope` whose requests began up to `until`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// For a member with a different rule set, the change invalidates every answer.
+    /// The cache rules and hashing key under which the change was made. At a member with a different rule set, the
+    /// change invalidates every answer.
     pub rule_set: RuleSetId,
     pub scope: ChangeScope,
     pub until: Tick,
@@ -100,7 +102,8 @@ impl ChangeScope {
 }
 
 impl Change {
-    /// Returns a change that can take the place of any others up to `until`.
+    /// Returns a change that invalidates all search results up to `until`, and so can replace any other changes up to
+    /// then.
     pub fn of_everything(until: Tick) -> Self {
         Self { rule_set: RuleSetId::default(), scope: ChangeScope::WRITTEN_ANYWHERE, until }
     }
@@ -110,6 +113,6 @@ impl Change {
 pub enum SearchUpdate {
     /// A cached answer, which may be lost in transit.
     Answered(Arc<Answer>),
-    /// A change, which must not be lost in transit.
+    /// A write or a flush that invalidates cached results. It must not be lost in transit.
     Changed(Change),
 }

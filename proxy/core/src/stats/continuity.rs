@@ -10,34 +10,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::message::NodeId;
 
-/// The maximum number of departed runs that are tracked by ID. All members of the largest cluster may leave at once.
+/// The maximum number of departed member processes that are tracked by ID. All members of the largest cluster may leave
+/// at once.
 const MAX_GONE_RUNS: usize = 256;
 
 #[derive(Debug)]
 pub struct Continuity {
     began: u64,
     lost_at: Option<u64>,
-    /// The runs of other members that count binds now, with their node names.
+    /// The processes of other members that are counting binds now, with their node names.
     present: BTreeMap<NodeId, String>,
-    /// The runs that have announced their departure and are still connected.
+    /// The member processes that have announced their departure and are still connected.
     leaving: BTreeSet<NodeId>,
-    /// The runs that have disappeared. Their statistics are lost, unless they return after a partition or finish their
-    /// handover.
+    /// The member processes that have disappeared. Their statistics are lost, unless they return after a partition or
+    /// finish their handover.
     absent: VecDeque<Absent>,
     handed_over: VecDeque<NodeId>,
-    /// The last time that this member asked the others about the absent runs.
+    /// The last time that this member asked the others whether the member processes that disappeared have handed over
+    /// their statistics.
     asked_at: u64,
 }
 
 #[derive(Debug)]
 struct Absent {
     run: NodeId,
-    /// `None` once a later run has taken the name.
+    /// The node name of the absent member process; `None` once a later process has taken the name.
     name: Option<String>,
     counted_until: u64,
-    /// This member has had failed binds while the run was absent.
+    /// True if this member has had failed binds while the other member's process was absent.
     has_missed_binds: bool,
-    /// This member lost the connection without a departure message, so the run may have continued answering binds.
+    /// True if this member lost the connection without a departure message, so the other member's process may have
+    /// continued answering binds.
     is_cut_off: bool,
 }
 
@@ -75,7 +78,7 @@ impl Continuity {
         self.began
     }
 
-    /// Returns the end of the latest gap.
+    /// Returns the end of the latest gap in the cluster's statistics.
     pub fn lost_at(&self) -> Option<u64> {
         self.absent.iter().map(|absent| absent.counted_until).chain(self.lost_at).max()
     }
@@ -94,7 +97,7 @@ impl Continuity {
             let is_cut_off = !self.leaving.contains(&run);
             self.note_absent(Absent { run, name: Some(name), counted_until: now, has_missed_binds: false, is_cut_off });
         }
-        // A member that was cut off has gone on counting, perhaps until its successor started.
+        // A member that lost its connection has gone on counting binds, perhaps until its successor started.
         for absent in &mut self.absent {
             if absent.name.take_if(|name| self.present.values().any(|other| other == name)).is_some() {
                 absent.counted_until = now;
@@ -107,7 +110,7 @@ impl Continuity {
         self.absent.iter_mut().for_each(|absent| absent.has_missed_binds = true);
     }
 
-    /// Notes that some member has all statistics of this run.
+    /// Notes that some member has all statistics of this departed member process.
     pub fn note_handed_over(&mut self, run: NodeId) {
         self.absent.retain(|absent| absent.run != run);
         self.handed_over.push_front(run);
@@ -118,8 +121,8 @@ impl Continuity {
         self.handed_over.iter().copied().collect()
     }
 
-    /// Records the runs that, according to another member, have handed over their statistics. Only absent runs are
-    /// recorded, or old runs would displace recent ones.
+    /// Records the member processes that, according to another member, have handed over their statistics. Only those
+    /// that are absent here are recorded, or old processes would displace recent ones from the list.
     pub fn confirm_handovers(&mut self, runs: &[NodeId]) -> Returned {
         let mut returned = Returned::NoneThatMissedBinds;
         for &run in runs {
@@ -132,10 +135,10 @@ impl Continuity {
         returned
     }
 
-    /// Returns the absent runs about which the other members should be asked now.
+    /// Returns the absent member processes about whose statistics the other members should be asked now.
     ///
-    /// A run that is still connected announces its handover itself. The interval doubles, because a run that has crashed
-    /// stays absent.
+    /// A process that is still connected announces its handover itself. The interval between inquiries doubles, because
+    /// a process that has crashed stays absent.
     pub fn begin_inquiry(&mut self, now: u64) -> Option<Vec<NodeId>> {
         let gone = self.absent.iter().filter(|absent| !self.leaving.contains(&absent.run));
         let absent_since = gone.clone().map(|absent| absent.counted_until).max()?;
@@ -163,7 +166,8 @@ impl Continuity {
         if let Some(age) = lost {
             self.note_loss(now.saturating_sub(age));
         }
-        // When two pods are removed at once, each considers the other absent, although it is still handing over.
+        // When two pods are removed at once, each considers the other absent, although the other is still handing over
+        // its statistics.
         for (run, age) in absent {
             self.note_absent(Absent {
                 run,
@@ -180,7 +184,7 @@ impl Continuity {
             return;
         }
         // Members that leave together each list all the others as absent. Duplicates would overflow the list, which
-        // counts as a loss.
+        // counts as a loss of statistics.
         if let Some(known) = self.absent.iter_mut().find(|known| known.run == absent.run) {
             known.counted_until = known.counted_until.max(absent.counted_until);
             return;
@@ -205,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_leaves_a_gap_unless_it_comes_back_or_has_handed_over() {
+    fn a_departed_member_leaves_a_gap_in_the_statistics_unless_it_returns_or_has_handed_them_over() {
         let mut own = Continuity::new(0);
         assert_eq!(sees(&mut own, &[(1, "a"), (2, "b")], 10), None);
         assert_eq!(sees(&mut own, &[(2, "b")], 20), Some(20));
@@ -232,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn another_member_confirms_a_handover_but_not_a_crash() {
+    fn another_member_can_confirm_that_a_departed_member_handed_over_its_statistics_unless_it_crashed() {
         let mut witness = Continuity::new(0);
         [2, 3].into_iter().for_each(|run| witness.note_handed_over(NodeId(run)));
         let mut own = Continuity::new(0);
@@ -244,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn inquiries_about_absent_members_back_off_until_another_member_becomes_absent() {
+    fn asking_about_the_statistics_of_absent_members_backs_off_until_another_member_becomes_absent() {
         let inquiries = |own: &mut Continuity, from, to| -> Vec<u64> {
             (from..to).filter(|now| own.begin_inquiry(*now).is_some()).collect()
         };
@@ -269,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn no_inquiry_is_made_about_a_member_that_is_still_connected() {
+    fn other_members_are_not_asked_about_the_statistics_of_a_member_that_is_still_connected() {
         let mut own = after_goodbyes(1..=1);
         assert_eq!(own.begin_inquiry(20), None);
         sees(&mut own, &[], 30);
@@ -277,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_member_that_was_cut_off_has_missed_binds_before_its_handover() {
+    fn a_member_counts_as_having_missed_binds_only_if_it_was_disconnected_without_announcing_its_departure() {
         let mut own = after_goodbyes(1..=1);
         sees(&mut own, &[(2, "cut off")], 20);
         sees(&mut own, &[], 30);
@@ -287,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_leave_together_leave_no_gap() {
+    fn members_that_leave_together_leave_no_gap_in_the_statistics() {
         for leavers in [9, 199] {
             let mut heir = after_goodbyes(1..=leavers);
             for leaver in 1..=leavers {

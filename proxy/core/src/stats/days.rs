@@ -18,7 +18,7 @@ impl Day {
         Self(u32::try_from(seconds / 86_400).unwrap_or(u32::MAX))
     }
 
-    /// Returns the first of `days` days, of which this is the last.
+    /// Returns the first day of a period of `days` days that ends with this day.
     pub fn first_of(self, days: u32) -> Self {
         Self(self.0.saturating_sub(days.saturating_sub(1)))
     }
@@ -30,7 +30,7 @@ impl Day {
 pub struct Counts {
     /// The binds that the proxy rejected.
     pub refused: u64,
-    /// The part of `refused` that was held back.
+    /// The part of `refused` that was throttled.
     #[serde(rename = "heldBack")]
     pub throttled: u64,
     /// The binds that the directory rejected.
@@ -79,7 +79,7 @@ pub struct Days(VecDeque<(Day, Counts)>);
 impl Days {
     pub fn record(&mut self, today: Day, failed: Failed) {
         match self.0.back_mut() {
-            // The clock may have been set back.
+            // If the clock was set back, count the bind for the latest day.
             Some((latest, counts)) if *latest >= today => counts.record(failed),
             Some(_) | None => {
                 if self.0.len() == MAX_DAYS {

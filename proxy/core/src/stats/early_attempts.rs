@@ -8,21 +8,23 @@ use super::password_counter::PasswordCounter;
 use super::ranking::Offender;
 use crate::store::{AcceptedPassword, Digest, EntryExplanation, PasswordTrace, USUAL_ANSWER_TIME};
 
-/// The accepted password and two typos. More passwords than that are guesses, and their combined bits would match any
+/// The most passwords that one name and source may have sent for their attempts to be removed: the accepted password
+/// and two typos. More passwords than that are guesses, and their combined bits in the password counter would match any
 /// password.
 const MAX_PASSWORDS: u32 = 3;
 /// If several passwords account for more binds than this, one of them comes from a device.
 const MAX_TYPED_BINDS: u64 = 12;
 
 impl Offender {
-    /// Returns true if the pair repeats an incorrect password, and has few enough passwords and binds for
+    /// Returns true if this name and source repeat an incorrect password, and have few enough passwords and binds for
     /// [`Self::without_early_attempts`].
     pub fn may_have_early_attempts(&self) -> bool {
         let passwords = self.tally.wrong_passwords.number(u64::MAX);
         (1..=MAX_PASSWORDS).contains(&passwords) && self.wrong_binds() > u64::from(passwords)
     }
 
-    /// Returns what is left of the pair, if anything. `cached` has the failures of its name.
+    /// Returns the statistics of this name and source without the attempts whose password was accepted later, or `None`
+    /// if nothing is left. `cached` has the cached failures of the name.
     pub fn without_early_attempts(self, accepted: &[AcceptedPassword], cached: &[EntryExplanation]) -> Option<Self> {
         let has_sent = |digest: &Digest| self.tally.wrong_passwords.includes(PasswordCounter::one(digest));
         let is_own = |accepted: &&AcceptedPassword| match accepted.known_by {
@@ -40,7 +42,8 @@ impl Offender {
         let is_early =
             |digest: &Digest| matches!(early.known_by, PasswordTrace::Digest(it) if it.password() == digest.password());
         let others = || cached.iter().filter(|it| !is_early(&it.digest) && has_sent(&it.digest));
-        // A pair has no count for each password. Only the cache shows whether a phone at this address repeats another one.
+        // The statistics of a name and source have no count for each password. Only the cache shows whether a phone at
+        // this address repeats a password other than the accepted one.
         let has_device =
             others().any(|it| it.hits > 0 || it.level > 1) || (typos > 0 && self.wrong_binds() > MAX_TYPED_BINDS);
         let ends_with_typo =

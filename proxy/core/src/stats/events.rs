@@ -49,7 +49,7 @@ impl Event {
 /// The events of one member.
 #[derive(Debug)]
 pub struct EventLog {
-    /// Includes the events that are no longer in `latest`.
+    /// The number of events by day and kind, including the events that are no longer in `latest`.
     counts: BTreeMap<(Day, Event), u64>,
     latest: VecDeque<RecordedEvent>,
     /// The last time of each event and name in `latest`.
@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_inherited_event_that_is_already_known_counts_once() {
+    fn an_event_taken_over_from_another_member_counts_once_if_it_is_already_known() {
         let log_of = |names: &[u8]| {
             let mut log = EventLog::new(3);
             for &name in names {

@@ -10,7 +10,8 @@ use crate::account::{AccountState, DirectoryTime};
 use crate::store::NameKey;
 use crate::time::Tick;
 
-/// A full table is cleared, so one more bind for each of its accounts may then be wrongly considered counted.
+/// The maximum number of locked accounts that are tracked. A full table is cleared, so one more bind for each of its
+/// accounts may then be wrongly assumed to have raised the directory's failure count.
 const CAPACITY: usize = 4_096;
 
 /// A failed bind after which the account was locked.
@@ -19,7 +20,7 @@ pub struct BindAtLock {
     sent: Tick,
     before: StateBefore,
     failures: Option<u32>,
-    /// Identifies the lockout.
+    /// The time of the last failure that the directory shows, which identifies the lockout.
     last_failure: Option<DirectoryTime>,
 }
 

@@ -19,15 +19,16 @@ use crate::account::{LockoutPolicy, TIMESTAMP_ROUNDING};
 use crate::store::NameKey;
 use crate::time::Tick;
 
-/// Up to `SETS * NAMES_PER_SET` names are counted at the same time. In a full set, an inactive name or the one with the
-/// fewest failures is evicted, so that a flood of names does not displace one that repeats.
+/// Up to `SETS * NAMES_PER_SET` names are counted at the same time. Each name hashes to one set. In a full set, an
+/// inactive name or the one with the fewest failures is evicted, so that a flood of names does not displace one that
+/// repeats.
 const SETS: usize = 1024;
 const NAMES_PER_SET: usize = 32;
 /// The time of each failure is kept, so a very high threshold leaves room for fewer names.
 const FAILURES_PER_SET: usize = 4 * MAX_FAILURES as usize;
 /// The maximum number of failures that are counted for a name. Active Directory's threshold is at most 999.
 const MAX_FAILURES: u32 = 1000;
-/// If a lock does not end by itself, an administrator is assumed to end it within this time.
+/// If a lockout does not end by itself, an administrator is assumed to end it within this time.
 const UNLOCKED_WITHIN: Duration = Duration::from_secs(86_400);
 /// Several parallel binds may each see that they have locked the account. Within this time that counts as one lockout.
 const SAME_LOCKOUT_WITHIN: Duration = Duration::from_secs(10);
@@ -38,7 +39,8 @@ pub struct Lockouts(LazyLock<Box<[Mutex<Set>]>>);
 #[derive(Default)]
 struct Set {
     streaks: Vec<FailureStreak>,
-    /// The latest failure of a name that was displaced while the directory still counted it.
+    /// The time of the latest failure that was lost because its name was evicted from this full set while the directory
+    /// still counted that failure.
     lost_until: Option<Tick>,
 }
 
@@ -60,7 +62,7 @@ struct FailureStreak {
     locked_until: Tick,
 }
 
-/// A copy of some sets, for a member that joins.
+/// A copy of a part of the table of failures by name, for a member that joins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
     first: usize,
@@ -68,10 +70,11 @@ pub struct Page {
 }
 
 impl Page {
-    /// A page ends with the set that takes it beyond approximately this size.
+    /// The approximate size of one page of the copied table. A page ends with the set of names that takes it beyond
+    /// this size.
     const BYTES: usize = 64 * 1024;
 
-    /// Returns the first set of the next page.
+    /// Returns the index of the set of names with which the next page of the table begins.
     pub fn next(&self) -> Option<usize> {
         Some(self.first.saturating_add(self.sets.len())).filter(|next| *next < SETS)
     }
@@ -187,7 +190,8 @@ impl Lockouts {
 }
 
 impl FailureStreak {
-    /// Returns the streak of a name, and begins a new one if there is none or the directory has forgotten it.
+    /// Returns the series of consecutive failures of a name, and begins a new one if there is none or the directory has
+    /// forgotten it.
     fn of<'a>(set: &'a mut Set, name: &NameKey, policy: &LockoutPolicy, now: Tick) -> &'a mut Self {
         let is_forgotten = |streak: &Self| {
             now >= streak.locked_until
@@ -294,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_device_counts_as_a_prevented_lockout() {
+    fn a_device_that_keeps_sending_an_old_password_counts_as_a_prevented_lockout() {
         let every = |minutes: u64, last: u64| {
             (0..=last).step_by(minutes as usize).map(|minute| (minute, if minute == 0 { FORWARDED } else { HERE }))
         };
@@ -325,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn an_uncertain_lockout_is_not_counted() {
+    fn no_prevented_lockout_is_counted_if_the_account_may_not_exist_or_other_members_sent_enough_to_lock_it() {
         let lockouts = Lockouts::default();
         let fail =
             |known: Option<u32>, minute| lockouts.failed(&ALICE, HERE, &policy(), |_| known, Tick(minute * MINUTE));

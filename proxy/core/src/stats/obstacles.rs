@@ -26,11 +26,11 @@ pub enum Obstacle {
     PasswordExpired,
     MustChangePassword,
     NotNowOrHere,
-    /// The account has not been used for too long. No read shows that.
+    /// The account has not been used for too long. No account read shows that.
     Idle,
-    /// A restriction such as Protected Users forbids simple binds. No read shows that.
+    /// A restriction such as Protected Users forbids simple binds. No account read shows that.
     Restricted,
-    /// An obstacle that only a later release knows, or an answer without a known reason.
+    /// A reason for rejection that only a later release knows, or an answer without a known reason.
     #[serde(other)]
     Unknown,
 }
@@ -51,7 +51,7 @@ pub struct BlockedBind {
     pub right_password_at: Option<Tick>,
 }
 
-/// The latest such bind for each name and source.
+/// For each name and source, the latest bind that failed regardless of its password.
 #[derive(Debug, Default)]
 pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
 

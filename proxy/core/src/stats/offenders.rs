@@ -56,19 +56,22 @@ pub struct Attempted {
 #[derive(Debug)]
 pub struct Offenders {
     pairs: Vec<Pair>,
-    /// A copy of each pair's `failures`, so that the search for the lowest reads few cache lines.
+    /// A copy of the `failures` of each pair of name and source, so that the search for the lowest reads few cache
+    /// lines.
     counts: Vec<u64>,
     index: HashTable<u32>,
     capacity: usize,
-    /// Index at which the search for a pair with the count `lowest` continues.
+    /// Index at which the search for a pair of name and source with the count `lowest` continues.
     hand: usize,
-    /// No count is lower than this.
+    /// No pair of name and source has a lower failure count than this.
     lowest: u64,
-    /// No pair's last bind is earlier than this.
+    /// No pair of name and source had its last bind earlier than this.
     oldest: Tick,
-    /// The highest count of the active pairs that were displaced.
+    /// The highest failure count among the pairs of name and source that were evicted from the full table while still
+    /// active.
     displaced_count: u64,
-    /// The latest bind of a pair that was dropped or displaced. The table has every bind after it.
+    /// The time of the latest bind of any pair of name and source that has expired or was evicted. The table has every
+    /// bind after that time.
     forgotten_until: Option<Tick>,
     /// Index at which the search for unreported binds continues.
     next_to_report: usize,
@@ -80,7 +83,7 @@ struct Pair {
     reported: Option<Reported>,
 }
 
-/// The binds of a pair that have been reported in audit events.
+/// The binds of one name and source that have been reported in audit events.
 #[derive(Clone, Copy, Debug, Default)]
 struct Reported {
     at: Tick,
@@ -91,7 +94,8 @@ struct Reported {
 }
 
 impl Offenders {
-    /// Creates a table that grows to `capacity` pairs (at least one). Each takes about 270 bytes and its name.
+    /// Creates a table that grows to `capacity` pairs of name and source (at least one). Each takes about 270 bytes and
+    /// its name.
     pub fn new(capacity: usize) -> Self {
         Self {
             pairs: Vec::new(),
@@ -107,7 +111,7 @@ impl Offenders {
         }
     }
 
-    /// Counts a failed bind. Allocates only for a new pair.
+    /// Counts a failed bind. Allocates only for a new pair of name and source.
     pub fn record(&mut self, device: &Device<'_>, failed: Failed, has_no_account: impl FnOnce() -> bool, now: Tick) {
         let at = self.count(device, failed, now);
         let pair = &mut self.pairs[at].offender;
@@ -121,7 +125,7 @@ impl Offenders {
         }
     }
 
-    /// Returns the position of the pair.
+    /// Counts a failed bind, and returns the table position of its pair of name and source.
     #[inline]
     fn count(&mut self, device: &Device<'_>, failed: Failed, now: Tick) -> usize {
         let &Device { key, name: _, source, listener } = device;
@@ -148,14 +152,14 @@ impl Offenders {
         at
     }
 
-    /// Copies the pairs that are wanted, in no order.
+    /// Copies the pairs of name and source that `is_wanted` selects, in no order.
     pub fn list(&self, is_wanted: impl Fn(&Offender) -> bool, now: Tick) -> Ranking {
         let pairs = self.pairs.iter().map(|pair| &pair.offender).filter(|pair| is_wanted(pair)).cloned().collect();
         Ranking { pairs, unlisted: self.unlisted(now), forgotten_until: self.forgotten_until, ..Ranking::default() }
     }
 
-    /// Returns the binds that are due for an audit event: a pair's first binds immediately, and later ones once per
-    /// `interval`. Pairs beyond `limit` are returned by the next call.
+    /// Returns the binds that are due for an audit event: the first binds of a pair of name and source immediately, and
+    /// later ones once per `interval`. Pairs beyond `limit` are returned by the next call.
     pub fn take_unreported(&mut self, interval: Duration, limit: usize, now: Tick) -> Vec<Attempted> {
         let mut due = Vec::new();
         for at in (self.next_to_report..self.pairs.len()).chain(0..self.next_to_report) {
@@ -168,7 +172,7 @@ impl Offenders {
         due
     }
 
-    /// Returns the highest possible failure count of an active pair that is not in the table.
+    /// Returns the highest possible failure count of an active pair of name and source that is not in the table.
     fn unlisted(&self, now: Tick) -> u64 {
         let has_lost_active = self.forgotten_until.is_some_and(|until| now <= until.after(ACTIVE_FOR));
         if has_lost_active { self.displaced_count } else { 0 }
@@ -183,7 +187,7 @@ impl Offenders {
         known.map(|&at| at as usize)
     }
 
-    /// Returns the position of the new pair.
+    /// Adds a new pair of name and source, and returns its position in the table.
     #[cold]
     fn add(&mut self, mut offender: Offender, now: Tick) -> usize {
         let at = if self.pairs.len() < self.capacity { self.pairs.len() } else { self.make_room(now) };
@@ -215,7 +219,7 @@ impl Offenders {
         }
     }
 
-    /// Removes a pair from the index of a full table, and returns its position.
+    /// Removes a pair of name and source from the index of a full table, and returns its position.
     fn make_room(&mut self, now: Tick) -> usize {
         let at = self.longest_silent(now).unwrap_or_else(|| {
             let at = self.least_frequent();
@@ -230,7 +234,8 @@ impl Offenders {
         at
     }
 
-    /// Returns the pair that has been inactive for the longest time, or `None` if all pairs are active.
+    /// Returns the pair of name and source that has been inactive for the longest time, or `None` if all pairs are
+    /// active.
     fn longest_silent(&mut self, now: Tick) -> Option<usize> {
         if now <= self.oldest.after(ACTIVE_FOR) {
             return None;
@@ -240,7 +245,8 @@ impl Offenders {
         (now > oldest.after(ACTIVE_FOR)).then_some(at)
     }
 
-    /// One pass finds all pairs with the lowest count before a new lowest count has to be determined.
+    /// Returns a pair of name and source with the lowest failure count. One pass finds all pairs with that count before
+    /// a new lowest count has to be determined.
     fn least_frequent(&mut self) -> usize {
         loop {
             if let Some(ahead) = self.counts[self.hand..].iter().position(|&count| count == self.lowest) {

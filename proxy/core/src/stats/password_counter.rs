@@ -6,9 +6,9 @@ use crate::store::Digest;
 
 /// A set of different passwords, of which only the approximate number is known.
 ///
-/// A password sets one bit in each word, and the fullest word counts. Reports interpret three passwords as guessing,
-/// and fewer as devices with old passwords. With one word, three would look like two in 5 % of the cases; with three
-/// words, in 0.01 %.
+/// A password sets one bit in each of three 64-bit words, and the word with the most bits set gives the estimate.
+/// Reports interpret three passwords as guessing, and fewer as devices with old passwords. With one word, three would
+/// look like two in 5 % of the cases; with three words, in 0.01 %.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct PasswordCounter([u64; 3]);
 

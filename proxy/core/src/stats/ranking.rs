@@ -25,10 +25,10 @@ pub struct Offender {
     /// Maximum by which `failures` may be too high.
     pub overcount: u64,
     pub tally: Tally,
-    /// Time of the first bind since the pair was added to the table.
+    /// Time of the first bind since this name and source were added to the table.
     pub first_seen: Tick,
     pub last_seen: Tick,
-    /// The last bind before the counts of this pair were restarted, if they were.
+    /// The time of the last bind before the counts of this name and source were restarted, if they were.
     pub forgotten_until: Option<Tick>,
     /// True if the name has no account, and may be a password that a user typed into the wrong field.
     #[serde(skip)]
@@ -36,12 +36,13 @@ pub struct Offender {
 }
 
 impl Offender {
-    /// Returns the name, unless only its short hash may be shown. A name that was hidden when it was handed over is empty.
+    /// Returns the name, unless only its short hash may be shown. A name that was hidden when it was handed over by
+    /// another member is empty.
     pub fn shown_name(&self) -> Option<&[u8]> {
         (!self.is_name_hidden && !self.name.is_empty()).then_some(&self.name)
     }
 
-    /// Returns the pair in the form in which it may be sent to another member.
+    /// Returns the counts of this name and source in the form in which it may be sent to another member.
     #[must_use]
     pub fn for_handover(self) -> Self {
         Self { name: self.shown_name().unwrap_or_default().into(), ..self }
@@ -52,18 +53,18 @@ impl Offender {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ranking {
     pub pairs: Vec<Offender>,
-    /// The highest possible failure count of an active pair that is not listed.
+    /// The highest possible failure count of an active pair of name and source that is not listed.
     pub unlisted: u64,
-    /// Whether there are more pairs than were requested.
+    /// Whether there are more pairs of name and source than were requested.
     pub truncated: bool,
-    /// The highest failure count among the pairs that were truncated, active or not.
+    /// The highest failure count among the pairs of name and source that were cut from the list, active or not.
     pub most_left_out: u64,
-    /// The latest bind that the tables have lost. They have every bind after it.
+    /// The time of the latest bind that the tables of devices have lost. They have every bind after that time.
     pub forgotten_until: Option<Tick>,
 }
 
 impl Ranking {
-    /// Adds the pairs of other names.
+    /// Merges in a ranking that covers other names.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         let Self { pairs, unlisted, truncated, most_left_out, forgotten_until } = other;
@@ -75,12 +76,12 @@ impl Ranking {
         self
     }
 
-    /// Sorts the pairs by their failures, and keeps the first ones. Active pairs come first, or devices that were fixed
-    /// last month would hide the current ones.
+    /// Sorts the pairs of name and source by their failures, and keeps the first ones. Active pairs come first, or
+    /// devices that were fixed last month would hide the current ones.
     #[must_use]
     pub fn top(mut self, limit: usize, now: Tick) -> Self {
         let is_active = |pair: &Offender| now <= pair.last_seen.after(ACTIVE_FOR);
-        // The last two keys only make the order of equal pairs deterministic.
+        // The last two sort keys only make the order of equally ranked devices deterministic.
         let rank = |pair: &Offender| {
             (Reverse((is_active(pair), pair.failures - pair.overcount, pair.last_seen)), pair.key, pair.source)
         };

@@ -50,7 +50,8 @@ impl<W> BindCache<W> {
 
     /// Returns the cached failures of this name whose password has since succeeded under another name, and when.
     ///
-    /// The cache hashes a password with its name and the record with its account, so only the time connects the two.
+    /// The cache hashes a password with its name, whereas the account's record hashes it with the account, so only the
+    /// time of the failure connects the two.
     pub fn accepted_under_other_names(&self, name: NameKey, now: Tick) -> Vec<(Digest, Tick)> {
         let Some(record) = self.record_key_of(name).map(|key| self.record(key)) else { return Vec::new() };
         let entries = self.shards.explain_key(name, now).into_iter().flat_map(|known| known.entries);

@@ -1,4 +1,5 @@
-//! The methods of the cache that work with the records of accounts.
+//! The methods of the cache that work with the records of accounts: the histories of logins, failures, and flushes that
+//! members share.
 
 use std::sync::Arc;
 
@@ -30,8 +31,9 @@ impl<W> BindCache<W> {
         self.records.read().of_name(name).map(|(record_key, _)| record_key)
     }
 
-    /// Returns the records with a prevented lockout, which may be over. It locks the table for one record at a time, so
-    /// that binds do not wait for the whole scan.
+    /// Returns the account records with a prevented lockout (a period in which the account would be locked without the
+    /// proxy), which may be over. It locks the table for one record at a time, so that binds do not wait for the whole
+    /// scan.
     pub fn records_with_prevented_lock(&self) -> Vec<(RecordKey, Arc<Record>)> {
         let slots = self.records.read().slots();
         let mut found = Vec::new();
@@ -42,7 +44,8 @@ impl<W> BindCache<W> {
         found
     }
 
-    /// Adds an event to a record. Returns the effect for the other members, unless it was known.
+    /// Adds an event to an account's record. Returns the update to send to the other members, unless the event was
+    /// already known.
     #[must_use = "effects must be published"]
     pub fn add_event(&self, record_key: RecordKey, kind: EventKind, at: Tick) -> Option<StoreEffect> {
         let fact = AccountFact { record_key, event: AccountEvent { at, kind } };
@@ -70,13 +73,13 @@ impl<W> BindCache<W> {
         of_names.max(record.failures_forgotten_at())
     }
 
-    /// Expires the failures of a name, because one of their passwords may be correct by now. They keep their levels, so
-    /// a password that fails again gets the next longer TTL and does not start over.
+    /// Expires the failures of a name, because one of their passwords may be correct by now. They keep their TTL
+    /// escalation levels, so a password that fails again gets the next longer TTL and does not start over.
     pub(crate) fn end_failures(&self, name: &NameKey, now: Tick) -> StoreEffect {
         self.shards.lock(name).end_failures(name, now, &self.policy.load().ttls())
     }
 
-    /// Caches a failure of the account under another of its names, so that the next rejection needs no read.
+    /// Caches a failure of the account under another of its names, so that the next rejection needs no account read.
     #[must_use = "effects must be published"]
     pub(crate) fn copy_failure_to_name(
         &self,
@@ -86,8 +89,8 @@ impl<W> BindCache<W> {
         verdict: &Arc<Verdict>,
         now: Tick,
     ) -> Vec<StoreEffect> {
-        // The copy must be later than the name's own entry for the same attempt, and than a purge of this name alone.
-        // Otherwise the merge would drop it as outdated.
+        // The copy must be dated later than the name's own entry for the same attempt, and later than the last clearing
+        // of this name's failures. Otherwise the merge would drop it as outdated.
         let stamp = Stamp::new(at.max(self.shards.purged_at(&name).unwrap_or(at)).next(), self.origin());
         let (expires, level, verdict) = (failed.until, failed.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)

@@ -28,8 +28,9 @@ use crate::time::Tick;
 
 /// For how long after a flush the extra attempt that it grants can be used.
 pub const FLUSH_ATTEMPT_LIFETIME: Duration = Duration::from_secs(600);
-/// Slots per shard for each call of [`BindCache::sweep`], once a second. One call covers a store of 30,000 entries, and a
-/// million take half a minute. No answer depends on sweeps, and an idle store should cost next to nothing.
+/// The table slots per shard that are checked for expired entries in each call of [`BindCache::sweep`], once a second.
+/// One call covers a store of 30,000 entries, and a million take half a minute. No answer depends on sweeps, and an
+/// idle store should cost next to nothing.
 pub const SWEEP_SLOTS_PER_SHARD: usize = 512;
 
 /// A failure that is valid until the account changes.
@@ -50,7 +51,7 @@ pub struct BindCache<W> {
     pub(crate) guess_queues: GuessQueues<W>,
     pub(super) upstreams: TrustByServer,
     pub(super) suspects: Suspects,
-    /// This node's [`Origin`], for the stamps of its attempts.
+    /// This node's [`Origin`], which is added to the timestamps of its bind attempts.
     origin: AtomicU32,
     common_hashes: CommonHashes,
 }
@@ -84,7 +85,7 @@ impl<W> BindCache<W> {
         &self.shards
     }
 
-    /// Sets the tag that distinguishes this node's stamps from those of its peers.
+    /// Sets the tag that distinguishes this node's timestamps from those of its peers.
     pub fn set_origin(&self, origin: Origin) {
         self.origin.store(origin.bits(), Ordering::Relaxed);
     }
@@ -104,7 +105,7 @@ impl<W> BindCache<W> {
     }
 
     /// Lets the bind of `lease` wait for an identical attempt under the other hashing key. Returns true if there is
-    /// one; the caller must then give the lease back.
+    /// one; the caller must then give up the lease, its right to ask the directory.
     pub fn join_under_other_key(&self, lease: &Lease, waiter: impl FnOnce() -> W) -> bool {
         let Some((name, digest)) = lease.credential.previous.filter(|_| lease.is_shared()) else { return false };
         let mut shard = self.shards.lock(&name);
@@ -121,8 +122,8 @@ impl<W> BindCache<W> {
     /// Like [`Self::decide`], for callers that can read the state of the account.
     ///
     /// `holds` gets a stored failure. It returns whether the failure may be answered from the cache, or `None` to let
-    /// the TTL decide. If it may not, the bind gets the lease, and the caller can read the account and compare it with
-    /// [`Self::remembered`].
+    /// the TTL decide. If it may not, the bind gets the lease (the right to ask the directory), and the caller can read
+    /// the account and compare it with [`Self::remembered`].
     pub fn decide_by_state(
         &self,
         credential: &Credential,
@@ -145,8 +146,8 @@ impl<W> BindCache<W> {
         decision.unwrap_or_else(|| Decision::Lead(shard.flights.lead(*credential, source, now)))
     }
 
-    /// Decides about an attempt that is forwarded in any case. It waits for no other one, and none waits for it. Returns
-    /// true if [`Self::decide_by_state`] would answer it.
+    /// Decides about a bind in shadow mode, which is forwarded in any case. It waits for no other bind, and none waits
+    /// for it. Returns true if [`Self::decide_by_state`] would answer it from the cache.
     pub fn decide_in_shadow(
         &self,
         credential: &Credential,
@@ -162,7 +163,8 @@ impl<W> BindCache<W> {
         (answer.is_some(), Lease { credential: *credential, source, sent_at: now, flight: None, is_one_time: false })
     }
 
-    /// Returns the failure of this password if it is tied to a state of the account.
+    /// Returns the cached failure of this password if it is tied to a password version, and so lasts until the account
+    /// changes.
     pub fn remembered(&self, credential: &Credential, now: Tick) -> Option<CachedFailure> {
         let ttls = self.policy.load().ttls();
         let fact = credential
@@ -239,7 +241,7 @@ impl<W> BindCache<W> {
         self.shards.sweep(slots_per_shard, max_ttl, now);
     }
 
-    /// Returns how often something was removed to make room, in the records of accounts too.
+    /// Returns how many entries were evicted to make room, from the cache and from the records of accounts.
     pub fn evictions(&self) -> u64 {
         self.stats().evicted + self.records.read().evicted()
     }

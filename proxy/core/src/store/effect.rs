@@ -22,41 +22,41 @@ pub enum StoreEffect {
         verdict: Arc<Verdict>,
         /// TTL, starting now.
         ttl: Duration,
-        /// Failures of this password in a row, see [`super::FailureFact::level`].
+        /// The TTL escalation level, which counts this password's failures in a row. See [`super::FailureFact::level`].
         level: u8,
         /// See [`super::FailureFact::password_version`].
         password_version: Option<PasswordVersion>,
     },
-    /// The directory reported a wrong password, but the failure was not recorded.
+    /// The directory reported an incorrect password, but the failure was not recorded.
     NotRecorded { name: NameKey, reason: NotRecorded },
     /// A bind succeeded. Its password becomes the last known-good one, and all nodes clear its failure.
     Succeeded {
         name: NameKey,
         digest: Digest,
-        /// Whether a live failure was removed.
+        /// Whether an unexpired cached failure was removed.
         removed: bool,
         /// Whether to tell peers. False if they already know that this is the last known-good password.
         replicate: bool,
         /// True if nothing has changed except the time of the name's last login.
         is_refresh: bool,
-        /// Time for which the fact must be remembered.
+        /// Time for which the members must remember that these failures were cleared.
         ttl: Duration,
     },
     /// The bind failed although the password was correct (the account is not usable now). All nodes clear its failure.
     PasswordWasRight {
         name: NameKey,
         digest: Digest,
-        /// Whether a live failure was removed.
+        /// Whether an unexpired cached failure was removed.
         removed: bool,
         /// Whether to tell peers. False if they already know that this is the last known-good password.
         replicate: bool,
-        /// Time for which the fact must be remembered.
+        /// Time for which the members must remember that these failures were cleared.
         ttl: Duration,
     },
     /// The record of an account has a new event.
     Recorded(AccountFact),
-    /// A fact that does not come from a directory's answer: a copy under the other folding of a name, or the early
-    /// expiration of a failure.
+    /// A cache entry that does not come from a directory's answer: a copy stored under the name's other hash, or the
+    /// early expiration of a failure.
     Derived(Box<Fact>),
     /// The last known-good password failed, so the name has none now.
     LastGoodEnded { name: NameKey },
@@ -71,25 +71,27 @@ pub enum StoreEffect {
         upstream: Arc<str>,
     },
     Purged {
-        /// `None` means all names.
+        /// The name whose failures were cleared. `None` means all names.
         name: Option<NameKey>,
-        /// A password whose failure was kept.
+        /// A password whose failure was kept while the name's other failures were cleared.
         except: Option<PasswordDigest>,
         cause: PurgeCause,
-        /// Number of live failures removed on this node.
+        /// Number of unexpired failures removed on this node.
         removed: usize,
-        /// Time for which the fact must be remembered.
+        /// Time for which the members must remember that these failures were cleared.
         ttl: Duration,
     },
 }
 
-/// How an effect is sent to the other members.
+/// How a change to the cache is sent to the other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Delivery {
     LocalOnly,
-    /// It may be dropped from a full queue, because any client can cause it at any rate. Anti-entropy repairs the loss.
+    /// The update may be dropped from a full queue, because any client can cause it at any rate. Anti-entropy repairs
+    /// the loss.
     BestEffort,
-    /// It is never dropped, because it voids failures: a member that missed it would keep rejecting a correct password.
+    /// The update is never dropped, because it clears cached failures: a member that missed it would keep rejecting a
+    /// correct password.
     Reliable,
 }
 
@@ -138,11 +140,11 @@ impl StoreEffect {
     }
 }
 
-/// The reason why a wrong password was not recorded.
+/// The reason why an incorrect password was not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotRecorded {
-    /// The attempt began before a purge, or before a newer attempt with the same password, so its answer may be
-    /// outdated.
+    /// The attempt began before the name's failures were cleared, or before a newer attempt with the same password, so
+    /// its answer may be outdated.
     Late,
     /// The answer is longer than the store accepts.
     TooLarge,

@@ -16,10 +16,11 @@ use super::verdict::Verdict;
 use crate::account::PasswordVersion;
 use crate::time::Tick;
 
-/// Number of buckets for counting entries by source. The counters take 4 KB per shard.
+/// Number of hash buckets in which entries are counted by client address, to enforce a quota for each source. The
+/// counters take 4 KB per shard.
 pub(super) const SOURCE_BUCKETS: usize = 1024;
-/// The bucket for entries from peers. It has no quota: they come from many sources, and the node that recorded them
-/// applied the quota of each.
+/// The counter for entries from peers, which follows the counters for client addresses. It has no quota: they come from
+/// many sources, and the node that recorded them applied the quota of each.
 pub(super) const PEER_BUCKET: usize = SOURCE_BUCKETS;
 
 /// A failure that is valid until the account changes is kept for at least this time after its last use.
@@ -28,7 +29,7 @@ const MIN_RETENTION_WITH_VERSION: Duration = Duration::from_secs(2 * 86_400);
 /// A password that is rejected from the cache this many times comes from a device. A user may make the same typo twice.
 const HITS_OF_DEVICE: u32 = 2;
 
-/// Marks the end of a chain.
+/// Marks the end of the linked list of a name's entries.
 const END: u32 = u32::MAX;
 
 #[derive(Clone, Debug)]
@@ -45,11 +46,11 @@ pub(super) struct Entry {
     pub(super) hits: u32,
     /// The next entry of the same name.
     next: u32,
-    /// The bucket of the source that first sent the password.
+    /// The index of the quota counter (a hash of the client address) of the source that first sent the password.
     pub(super) source: u16,
     level: u8,
-    /// Whether the entry is counted in [`Entries::live`]. Sweeps and purges clear it, so it can outlast the TTL a
-    /// little.
+    /// Whether the entry is counted in [`Entries::live`]. Only the periodic cleanup and the clearing of failures reset
+    /// this flag, so it can outlast the TTL a little.
     live: bool,
     /// True once the entry has had [`HITS_OF_DEVICE`] hits, including hits before a restart.
     is_repeated: bool,
@@ -60,7 +61,7 @@ pub(super) struct Entry {
 pub struct StoredFailure {
     pub password_version: Option<PasswordVersion>,
     pub hits: u32,
-    /// When its bind was sent. `None` if it has ended, or lasts only for `firstTTLSeconds`.
+    /// When the failed bind was sent. `None` if the failure has ended, or lasts only for `firstTTLSeconds`.
     pub long_lived_since: Option<Tick>,
 }
 
@@ -79,7 +80,7 @@ impl Entry {
         }
     }
 
-    /// Returns true if this hit makes it a repeated failure.
+    /// Counts a cache hit. Returns true if the entry has now had enough hits to be attributed to a device.
     fn hit(&mut self, now: Tick) -> bool {
         self.hits = self.hits.saturating_add(1);
         self.used = CoarseTick::of(now);
@@ -133,11 +134,11 @@ pub(super) struct Failure<'a> {
     pub(super) expires: Tick,
     pub(super) level: u8,
     pub(super) password_version: Option<PasswordVersion>,
-    /// The bucket of the source that sent the password.
+    /// The index of the quota counter (a hash of the client address) of the source that sent the password.
     pub(super) source: usize,
 }
 
-/// The state of a digest's entry, live or dormant.
+/// The state of the entry for one name and password, whether it is still valid or has expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stored {
     pub(super) level: u8,
@@ -145,7 +146,7 @@ pub(super) struct Stored {
     pub(super) stamp: Stamp,
 }
 
-/// Live failures that were voided by facts about their name.
+/// Unexpired failures that were invalidated by an event for their name, such as a login or a flush.
 #[derive(Debug, Default)]
 pub(super) struct VoidedFailures {
     pub(super) purged: usize,
@@ -158,15 +159,16 @@ pub(super) struct VoidedFailures {
 /// The entries of a name form a chain in a slab, and an index leads from the name to its chain. An entry takes 88
 /// bytes and its share of the index, and a lookup touches two places in memory.
 ///
-/// An expired entry stays dormant for `maxTTLSeconds`, because the next failure of its digest continues from its level.
+/// An expired entry is kept (*dormant*) for `maxTTLSeconds`, because the next failure of the same name and password
+/// continues from its TTL escalation level.
 #[derive(Clone, Debug)]
 pub(super) struct Entries {
     pub(super) slab: Slab<Entry>,
     by_name: HashTable<u32>,
     pub(super) quota: usize,
-    /// Position of the next eviction.
+    /// The slot at which the search for an entry to evict continues.
     pub(super) eviction_hand: ClockHand,
-    /// Position of the next sweep.
+    /// The slot at which the periodic cleanup of expired entries continues.
     sweep_hand: ClockHand,
     live: usize,
     pub(super) per_source: Vec<u32>,
@@ -191,7 +193,7 @@ impl Entries {
         }
     }
 
-    /// Sets the quota. If it is lower, the next sweeps remove the excess.
+    /// Sets the maximum number of entries. If it is lower than before, the periodic cleanup removes the excess.
     pub(super) fn set_quota(&mut self, quota: usize) {
         self.quota = quota;
     }
@@ -200,12 +202,12 @@ impl Entries {
         self.quota
     }
 
-    /// Returns the number of entries that answer binds, as of the last sweep.
+    /// Returns the number of entries that answer binds, as of the last cleanup of expired entries.
     pub(super) fn live(&self) -> usize {
         self.live
     }
 
-    /// Returns the number of entries, including dormant ones.
+    /// Returns the number of entries, including expired ones that are still kept.
     pub(super) fn len(&self) -> usize {
         self.slab.len()
     }
@@ -270,7 +272,7 @@ impl Entries {
         std::mem::take(&mut self.has_new_repeat)
     }
 
-    /// Returns the state of a digest's entry, unless it is too old to count.
+    /// Returns the state of the entry for this name and password, unless it is too old to count.
     pub(super) fn stored(&self, name: &NameKey, digest: &Digest, max_ttl: Duration, now: Tick) -> Option<Stored> {
         let entry = self.slab.get(self.find(name, digest)?)?;
         (now < entry.kept_until(max_ttl)).then_some(Stored {
@@ -280,13 +282,13 @@ impl Entries {
         })
     }
 
-    /// Returns a failure for peers, unless it is too old to count.
+    /// Returns a cached failure in the form in which it is sent to peers, unless it is too old to count.
     pub(super) fn fact(&self, name: &NameKey, digest: &Digest, max_ttl: Duration, now: Tick) -> Option<FailureFact> {
         let entry = self.slab.get(self.find(name, digest)?)?;
         (now < entry.kept_until(max_ttl)).then(|| entry.fact())
     }
 
-    /// Returns the failures of a name that answer binds.
+    /// Returns the name's unexpired failures, which are used to reject binds.
     pub(super) fn live_facts(&self, name: &NameKey, now: Tick) -> Vec<FailureFact> {
         let entries = self.chain(name).filter_map(|slot| self.slab.get(slot));
         entries.filter(|entry| entry.expires > now).map(Entry::fact).collect()
@@ -314,7 +316,7 @@ impl Entries {
         entry.live |= revives;
     }
 
-    /// Records a failure, and replaces an earlier one of the same digest. Returns false if there is no room.
+    /// Records a failure, and replaces an earlier one of the same name and password. Returns false if there is no room.
     pub(super) fn record(&mut self, failure: &Failure<'_>, now: Tick) -> bool {
         if self.quota == 0 {
             return false;
@@ -362,15 +364,15 @@ impl Entries {
         true
     }
 
-    /// Removes a digest's entry together with its level.
+    /// Removes the entry for this name and password, including its TTL escalation level.
     pub(super) fn remove(&mut self, name: &NameKey, digest: &Digest) {
         if let Some(slot) = self.find(name, digest) {
             self.free(slot);
         }
     }
 
-    /// Applies `status_of` to each entry of the name. An entry that has merely expired stays dormant and keeps its
-    /// level, because its password may still be incorrect.
+    /// Removes or expires each entry of the name, as `status_of` says. An entry that has merely expired is kept with
+    /// its TTL escalation level, because its password may still be incorrect.
     pub(super) fn void_failures(
         &mut self,
         name: &NameKey,
@@ -402,7 +404,7 @@ impl Entries {
         voided
     }
 
-    /// Removes all entries of a name. Returns the number of live ones, and the latest stamp.
+    /// Removes all entries of a name. Returns the number of unexpired ones, and the timestamp of the latest failure.
     pub(super) fn remove_name(&mut self, name: &NameKey) -> (usize, Stamp) {
         let before = self.live;
         let mut latest = Stamp::default();
@@ -413,7 +415,7 @@ impl Entries {
         }
     }
 
-    /// Removes all entries whose attempts began up to `until`. Returns the number of live ones.
+    /// Removes all entries whose attempts began up to `until`. Returns the number of unexpired ones.
     pub(super) fn remove_until(&mut self, until: EventTime) -> usize {
         let before = self.live;
         let later = |slot| self.slab.get(slot).is_some_and(|entry: &Entry| !until.covers(entry.stamp.at()));
@@ -428,15 +430,15 @@ impl Entries {
         before - self.live
     }
 
-    /// Removes all entries. Returns the number of live ones.
+    /// Removes all entries. Returns the number of unexpired ones.
     pub(super) fn clear(&mut self) -> usize {
         let removed = self.live;
         *self = Self { evicted: self.evicted, expired: self.expired, ..Self::new(self.quota) };
         removed
     }
 
-    /// Visits the next `slots` slots. Expired entries become dormant, old dormant entries are freed, and entries that
-    /// exceed a lowered quota are evicted.
+    /// Visits the next `slots` slots. Expired entries become dormant (kept only for their TTL escalation level), old
+    /// dormant entries are freed, and entries that exceed a lowered quota are evicted.
     pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
         for _ in 0..slots.min(self.slab.slots() as usize) {
             let slot = self.sweep_hand.advance(&self.slab);
@@ -507,7 +509,7 @@ impl Entries {
         self.chain(name).find(|&slot| self.slab.get(slot).is_some_and(|entry| entry.digest == *digest))
     }
 
-    /// Inserts an entry at the head of its name's chain.
+    /// Inserts an entry at the head of its name's linked list.
     fn link(&mut self, slot: u32, name: &NameKey) {
         let Self { slab, by_name, .. } = self;
         let hash_of = |&slot: &u32| slab.get(slot).map_or(0, |entry| entry.name.table_hash());
@@ -524,7 +526,7 @@ impl Entries {
         }
     }
 
-    /// Removes an entry from its chain and from the slab.
+    /// Removes an entry from its name's linked list and from the slab.
     pub(super) fn free(&mut self, slot: u32) -> Option<Entry> {
         let (name, next) = self.slab.get(slot).map(|entry| (entry.name, entry.next))?;
         let before = self.chain(&name).find(|&at| self.slab.get(at).is_some_and(|entry| entry.next == slot));

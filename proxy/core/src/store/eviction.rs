@@ -12,10 +12,11 @@ pub(super) const MAX_ENTRIES_PER_NAME: usize = 16;
 /// so the search misses all of its entries only once in 5,000 times.
 const SOURCE_PROBES: u32 = 64;
 /// In a full shard, a source that holds more than one in this many entries has its own entries evicted. An attacker who
-/// floods the cache from one address then displaces his own entries, and not the one for Alice's phone.
+/// floods the cache from one address then displaces only the attacker's own entries, and not the one for a user's
+/// phone.
 const SOURCE_QUOTA_DIVISOR: usize = 8;
-/// How dispensable an entry is: one point if it is dormant and one if it has no hits. Among equals the least recently
-/// used entry goes first.
+/// How dispensable an entry is: one point if it is dormant (expired) and one if it has no hits. Among equals the least
+/// recently used entry goes first.
 ///
 /// A dormant entry with a recent hit still records how often its password failed, so it is worth as much as a live
 /// entry without hits.
@@ -35,9 +36,9 @@ impl PeerFailure {
 
     /// Returns whether the failure may replace an entry of this rank.
     ///
-    /// The peer's failure has no hits on this node, but may have some on other nodes. A live failure may replace a
-    /// dormant entry without hits, and any entry that was used less recently. A dormant failure may only replace a
-    /// dormant entry without hits that was used less recently.
+    /// The peer's failure has no hits on this node, but may have some on other nodes. An unexpired failure may replace
+    /// an expired entry without hits, and any entry that was used less recently. An expired failure may only replace an
+    /// expired entry without hits that was used less recently.
     fn may_replace(self, (points, Reverse(used)): Rank) -> bool {
         let own = if self.live { 1 } else { 2 };
         points > own || (used < self.used && (points == own || self.live))
@@ -51,7 +52,8 @@ impl Entries {
     pub(super) fn make_room(&mut self, failure: &Failure<'_>, now: Tick) -> bool {
         let newcomer = (failure.source == PEER_BUCKET).then(|| PeerFailure::of(failure, now));
         if self.chain(&failure.name).count() >= MAX_ENTRIES_PER_NAME {
-            // Entries with hits stay, however many passwords are tried for the name.
+            // Evict the name's least useful entry. Entries with cache hits stay, however many passwords are tried for
+            // the name.
             let worst = self
                 .chain(&failure.name)
                 .filter_map(|slot| self.rank_in_name(slot).map(|rank| (rank, slot)))
@@ -81,12 +83,13 @@ impl Entries {
         true
     }
 
-    /// Ranks an entry among those of its name, where only hits count and not whether it is dormant.
+    /// Ranks an entry for eviction among those of its name. Only cache hits count here, and not whether the entry has
+    /// expired.
     fn rank_in_name(&self, slot: u32) -> Option<Rank> {
         self.slab.get(slot).map(|entry| (u8::from(entry.hits == 0), Reverse(entry.used)))
     }
 
-    /// Evicts an entry of `source` without hits, if the clock hand finds one.
+    /// Evicts an entry of `source` without hits, if the CLOCK eviction scan finds one.
     fn evict_own(&mut self, source: usize) -> bool {
         for _ in 0..SOURCE_PROBES.min(self.slab.slots()) {
             let slot = self.eviction_hand.advance(&self.slab);
@@ -100,7 +103,7 @@ impl Entries {
         false
     }
 
-    /// Evicts the most dispensable of the next few entries at the clock hand.
+    /// Evicts the most dispensable of the next few entries in the CLOCK eviction scan.
     pub(super) fn evict_worst(&mut self, now: Tick) {
         if let Some((_, slot)) = self.find_worst(now) {
             self.free(slot);
@@ -108,7 +111,7 @@ impl Entries {
         }
     }
 
-    /// Returns the most dispensable of the next few entries at the clock hand.
+    /// Returns the most dispensable of the next few entries in the CLOCK eviction scan.
     fn find_worst(&mut self, now: Tick) -> Option<(Rank, u32)> {
         self.eviction_hand.find_highest(&self.slab, |entry| {
             let points = u8::from(entry.expires <= now) + u8::from(entry.hits == 0);

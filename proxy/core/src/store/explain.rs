@@ -19,7 +19,7 @@ pub enum NameQuery<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
     pub name: NameKey,
-    /// Failed binds, including dormant ones.
+    /// Failed binds, including expired ones that are still kept.
     pub entries: Vec<EntryExplanation>,
     /// Time since the last known-good password succeeded. `None` if none is known, or if it has failed since.
     pub last_good: Option<Duration>,
@@ -59,11 +59,11 @@ pub struct EntryExplanation {
     pub stamp: Stamp,
     /// Time since the failure was recorded, to within 256 ms.
     pub age: Duration,
-    /// Remaining TTL; zero if the entry is dormant.
+    /// Remaining TTL; zero if the entry has expired.
     pub remaining: Duration,
     /// The state of the account under which the password failed, if that was read.
     pub password_version: Option<PasswordVersion>,
-    /// Failures of this password in a row, see [`super::FailureFact::level`].
+    /// The TTL escalation level, which counts this password's failures in a row. See [`super::FailureFact::level`].
     pub level: u8,
     /// Binds answered from this entry.
     pub hits: u32,

@@ -1,4 +1,5 @@
-//! Finds out, with few attempts, whether a suspect server has rejected correct passwords or old ones.
+//! Finds out, with few attempts, whether a *suspect* server (one that has rejected several users' known-good passwords)
+//! has rejected correct passwords or old ones.
 //!
 //! An outage of the password backend looks just like several phones whose passwords were reset. In the first case the
 //! failures must end soon after the repair. In the second they must stay, or the phones lock their accounts. So the
@@ -22,10 +23,10 @@ use super::ttl::{EventTime, Ttls};
 use crate::account::decide::for_ttl;
 use crate::time::Tick;
 
-/// The number of facts that are copied at a time when the whole store is read.
+/// The number of entries that are copied at a time when the whole store is read.
 const FACTS_PER_BATCH: usize = 4096;
 
-/// The failures that were withdrawn after an outage.
+/// The cached failures that were ended early after an outage.
 #[derive(Debug, Default)]
 #[must_use = "effects must be published"]
 pub struct Withdrawn {
@@ -40,7 +41,8 @@ impl<W> BindCache<W> {
         self.suspects.is_active()
     }
 
-    /// Withdraws the failure of this password if it gets the next extra try. Call it before the bind is looked up.
+    /// Ends this password's cached failure early if it is the next to be retried to test for a server outage. Call it
+    /// before the bind is looked up.
     #[cold]
     #[must_use = "effects must be published"]
     pub fn grant_extra_try(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
@@ -59,8 +61,8 @@ impl<W> BindCache<W> {
         failures.into_iter().flat_map(|failure| self.end_early(failure, now)).collect()
     }
 
-    /// Withdraws all suspected failures if one of their passwords has succeeded. That reads the whole store, so call it
-    /// every second on a thread that serves no clients.
+    /// Ends all cached failures that a suspected server outage may have caused, if one of their passwords has
+    /// succeeded. That reads the whole store, so call it every second on a thread that serves no clients.
     pub fn withdraw_suspects(&self, now: Tick) -> Withdrawn {
         let mut withdrawn = Withdrawn::default();
         let Some(Recovery { suspicion, at }) = self.suspects.take_recovery(now) else {
@@ -70,7 +72,7 @@ impl<W> BindCache<W> {
         for failure in self.all_failures(now) {
             let holds = now < failure.expires || failure.password_version.is_some();
             let good_until = self.shards.good_until(&failure.name, &failure.digest);
-            // Another member may have withdrawn the failure already, and a phone may have failed again since.
+            // Another member may have ended the cached failure already, and a phone may have failed again since.
             let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
             if holds
                 && is_of_outage
@@ -94,7 +96,8 @@ impl<W> BindCache<W> {
         let with_beginning = |failure| Some((self.awaits_extra_try_since(&failure, &ttls, now)?, failure.expires));
         let mut refused: Vec<_> = self.all_failures(now).filter_map(with_beginning).collect();
         refused.sort_unstable_by_key(|(began, _)| *began);
-        // A name that is kept under two hashes, or was refused with LDAPv2 too, has several failures that began together.
+        // A name that is stored under two hashes, or was rejected with both LDAPv2 and LDAPv3, has several failures
+        // that began together. Count them once.
         refused.dedup_by_key(|(began, _)| *began);
         for run in refused.windows(OUTAGE_NAMES) {
             let [(first, _), .., (last, expires)] = *run else { continue };
@@ -104,8 +107,8 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns when a name's last known-good password began to fail, if this failure of it is live and has had no extra
-    /// try.
+    /// Returns when a name's last known-good password began to fail, if this failure of it has not expired, and the
+    /// password has not yet been retried to test for an outage.
     fn awaits_extra_try_since(&self, failure: &FailureFact, ttls: &Ttls, now: Tick) -> Option<Tick> {
         // A failure that stays cached until the account changes has a known cause: a read of the account explained it.
         let is_explained = failure.password_version.is_some_and(|version| version != for_ttl(version));
@@ -127,7 +130,8 @@ impl<W> BindCache<W> {
         batches.flatten().filter_map(|fact| if let Fact::Failure(failure) = fact { Some(failure) } else { None })
     }
 
-    /// Notes that a password was right in an attempt that began at `sent`. Call it before its failure is removed.
+    /// Notes that a password whose failure may be due to a server outage was correct in an attempt that began at
+    /// `sent`. Call it before the failure is removed.
     #[cold]
     pub(super) fn note_suspect_success(&self, name: &NameKey, digest: &Digest, sent: EventTime, now: Tick) {
         let Some(suspicion) = self.suspects.current(now) else { return };
@@ -136,8 +140,9 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Learns of another member's extra try or success from a fact that is about to be merged. If each member paced
-    /// extra tries independently, three members would use up the extra tries of twenty people in two minutes.
+    /// Learns from a gossiped entry, before it is merged, that another member has retried a password to test for an
+    /// outage, or has seen it succeed. If each member paced these retries independently, three members would use up the
+    /// retries of twenty people in two minutes.
     #[cold]
     pub(super) fn follow_suspects(&self, fact: &Fact, ttls: &Ttls, now: Tick) {
         match fact {
@@ -153,7 +158,8 @@ impl<W> BindCache<W> {
                 let is_withdrawn = failure.expires < failure.stamp.at().after(ttls.of_level(failure.level));
                 let tried_at = match failure.level {
                     _ if is_withdrawn => failure.expires.min(now),
-                    // This was the second attempt, which every password gets, so it is not an extra try.
+                    // This was the second attempt, which every password gets, so it is not an extra retry that tests
+                    // for an outage.
                     1 => return,
                     _ => failure.stamp.at(),
                 };
@@ -163,15 +169,15 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns the suspected failure of this password, if it is the name's most recent correct password. No other
-    /// password can show an outage: if Alice has tried her new password too early, its success says nothing about the
-    /// server.
+    /// Returns this password's failure from a suspected server outage, if the password is the name's most recent
+    /// correct password. No other password can show an outage: if Alice has tried her new password too early, its
+    /// success says nothing about the server.
     fn good_suspect(&self, suspicion: &Suspicion, name: &NameKey, digest: &Digest, now: Tick) -> Option<FailureFact> {
         let (ttls, good_until) = (self.policy.load().ttls(), self.shards.good_until(name, digest)?);
         self.failure(name, digest, now).filter(|failure| suspicion.covers(failure, Some(good_until), &ttls, now))
     }
 
-    /// Ends a failure as if its TTL were over, also in the record of its account.
+    /// Ends a failure as if its TTL were over, both in the cache and in the record of its account.
     fn end_early(&self, failure: FailureFact, now: Tick) -> impl Iterator<Item = StoreEffect> + use<W> {
         let is_its_copy = |(at, failed): &(Tick, FailedAttempt)| {
             *at >= failure.stamp.at() && failed.level == failure.level && failed.validity != Validity::ThisNameOnly

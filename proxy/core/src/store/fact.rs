@@ -1,4 +1,5 @@
-//! The facts about binds that members gossip. They merge in any order and any number of times with the same result.
+//! The *facts* that members gossip: failed binds, successful logins, and flushes. They merge in any order and any
+//! number of times with the same result.
 //!
 //! Of two failures with the same digest, the later one wins. Facts about a name merge by keeping the latest time. Such
 //! a fact invalidates the failures that it applies to, unless their attempts began after it. All times are cluster
@@ -33,7 +34,7 @@ impl Stamp {
         self.0
     }
 
-    /// Returns the tick at which the attempt began.
+    /// Returns the time at which the attempt began.
     pub fn at(self) -> Tick {
         Tick(self.0 >> 20)
     }
@@ -50,12 +51,12 @@ pub struct FailureFact {
     pub digest: Digest,
     /// Start of the attempt.
     pub stamp: Stamp,
-    /// End of the TTL. If it has passed, the failure is dormant and only its level counts.
+    /// End of the TTL. If it has passed, the failure no longer rejects binds, and only its escalation level counts.
     pub expires: Tick,
     /// Escalation level: it grows by one with each failure in a row, and doubles the TTL. At level 0 the TTL is
     /// `firstTTLSeconds`, because the failure may soon be outdated.
     pub level: u8,
-    /// The password version under which the password is wrong, if it is known.
+    /// The password version under which the password is incorrect, if it is known.
     pub password_version: Option<PasswordVersion>,
     /// The answer for further binds with this password.
     pub verdict: Arc<Verdict>,
@@ -69,20 +70,21 @@ pub struct Success {
     pub at: EventTime,
 }
 
-/// All facts about a name except its failures. They are always sent in full, never as a delta.
+/// Everything that members share about a name except its failures: its recent logins, and when its failures were
+/// cleared. It is always sent in full, never as a delta.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameFacts {
     pub name: NameKey,
     /// The last two passwords that succeeded, the latest first.
     pub successes: [Success; 2],
-    /// Attempts that began up to this time are void, because of a flush or a password change.
+    /// The failures of attempts that began up to this time are invalid, because of a flush or a password change.
     pub purged: EventTime,
     /// Time at which the last known-good password stopped being valid.
     pub last_good_ended: EventTime,
-    /// Attempts that began up to this time are void unless they used `others_except`: the last known-good password
-    /// failed, so the other passwords get a new chance.
+    /// The failures of attempts that began up to this time are invalid unless they used `others_except`: the last
+    /// known-good password failed, so the other passwords get a new chance.
     pub others_purged: EventTime,
-    /// The last known-good password, whose failure caused the purge of the other passwords.
+    /// The last known-good password, whose failure cleared the cached failures of the name's other passwords.
     pub others_except: PasswordDigest,
 }
 
@@ -91,7 +93,7 @@ pub struct NameFacts {
 pub enum Fact {
     Failure(FailureFact),
     Name(NameFacts),
-    /// Everything was flushed: attempts that began up to this time are void.
+    /// Everything was flushed: the failures of attempts that began up to this time are invalid.
     FlushedAll(EventTime),
     Account(AccountFact),
 }

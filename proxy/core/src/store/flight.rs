@@ -19,7 +19,7 @@ use super::verdict::Verdict;
 use crate::time::Tick;
 
 /// Age at which an attempt is dropped together with its waiters. No request timeout is this long, so a bug must have
-/// lost the lease, and keeping the attempt would block its credential for ever.
+/// lost the attempt's `Lease`, and keeping the attempt would block its credential for ever.
 const LOST_AFTER: Duration = Duration::from_secs(3600);
 
 /// The right to send one attempt to an upstream.
@@ -34,9 +34,10 @@ pub struct Lease {
     pub(super) credential: Credential,
     pub(super) source: Source,
     pub(super) sent_at: Tick,
-    /// The flight whose waiters get this lease's answer. `None` if no other bind can wait for it.
+    /// The ID of the attempt in flight whose waiting binds get this lease's answer. `None` if no other bind can wait
+    /// for it.
     pub(super) flight: Option<u64>,
-    /// True if the password may hold a one-time code. Its refusal after a success is then no sign of an outage.
+    /// True if the password may hold a one-time code. Its rejection after a success is then no sign of an outage.
     pub(super) is_one_time: bool,
 }
 
@@ -48,9 +49,9 @@ impl Lease {
 
     /// Resets the attempt's send time to `now`.
     ///
-    /// A login may wait for a slot while others with the same password succeed. If it then fails because of a change,
-    /// its failure must count as later than their successes. Otherwise it would not be cached, and the next login would
-    /// fail too.
+    /// A login may wait for its turn under the account's concurrency limit while others with the same password succeed.
+    /// If it then fails because of a password change, its failure must count as later than their successes. Otherwise
+    /// it would not be cached, and the next login would fail too.
     pub(crate) fn begin_again(&mut self, now: Tick) {
         self.sent_at = now;
     }
@@ -85,7 +86,7 @@ pub enum Decision {
     Answer(Arc<Verdict>),
     /// Wait for an identical attempt in flight. Its end produces a [`Release`].
     Wait,
-    /// Forward the bind, then settle the lease with the outcome.
+    /// Forward the bind, then report its outcome to the cache together with this lease.
     Lead(Lease),
 }
 
@@ -95,8 +96,8 @@ pub enum Decision {
 pub enum Release {
     /// Send this answer to the client.
     Answer(Arc<Verdict>),
-    /// Forward the client's own bind under this lease. If the client has disconnected, settle the lease as a fault, so
-    /// that the next waiter can continue.
+    /// Forward the client's own bind under this lease. If the client has disconnected, report to the cache that nothing
+    /// was sent, so that the next waiting bind can continue.
     Forward(Lease),
     /// The bind has waited in a guess limit queue, and may now proceed.
     Turn,
@@ -140,8 +141,8 @@ pub(super) struct Flight<W> {
     name: NameKey,
     digest: Digest,
     sent_at: Tick,
-    /// No further bind can join, because the name was purged after `sent_at`. Alice may have just set this very
-    /// password, and must not get the refusal of an attempt from before that.
+    /// No further bind can wait for this attempt, because the name's failures were cleared after `sent_at`. The user
+    /// may have just set this very password, and must not get the rejection of an attempt from before that.
     closed: bool,
     pub(super) waiters: VecDeque<(W, Source)>,
 }
@@ -180,8 +181,8 @@ impl<W> Flights<W> {
         found.ok().map(|entry| entry.remove().0)
     }
 
-    /// Continues after a fault of `lease`: the next waiter takes over, or all waiters join an identical attempt that
-    /// has started meanwhile.
+    /// Continues after the attempt of `lease` got no usable answer: the next waiter takes over, or all waiters join an
+    /// identical attempt that has started meanwhile.
     pub(super) fn hand_over(&mut self, lease: &Lease, mut flight: Flight<W>, now: Tick) -> Option<(W, Lease)> {
         if let Some(open) = self.open(&lease.credential.digest) {
             open.waiters.append(&mut flight.waiters);

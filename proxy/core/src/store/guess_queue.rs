@@ -9,24 +9,25 @@ use super::record::{RecordKey, SourceTag};
 /// What the binds in a queue wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Awaited {
-    /// Guesses that have not been counted yet. A guess has to wait for the cluster lock on its account, but the
+    /// Guesses that have not been counted yet. A guess has to wait for the cluster-wide mutex on its account, but the
     /// known-good password does not. If an attacker sent 600 binds at once, the one with the correct password would
     /// otherwise log in before the others are counted.
     Guesses,
-    /// The account read that shows whether a block still applies. If Alice's mail client opens three connections with
-    /// her new password, one of them causes that read, and the other two must not be rejected meanwhile.
+    /// The account read that shows whether the source is still blocked. If Alice's mail client opens three connections
+    /// with her new password, one of them causes that read, and the other two must not be rejected meanwhile.
     BlockCheck,
     /// The read that finds the account of a name with a known-good password.
     FirstRead,
-    /// The cluster lock on an account for which no source is blocked, for example without soft lockout. This queue only
-    /// counts the account's guesses, and never makes one wait.
+    /// The cluster-wide mutex on an account for which no source is blocked, for example without soft lockout. This
+    /// queue only counts the account's guesses, and never makes one wait.
     Lock,
 }
 
 impl Awaited {
     fn max_under_way(self) -> usize {
         match self {
-            // With a limit of one, every typo would delay the next login to the account.
+            // Two guesses may be in progress at once. With a limit of one, every typo would delay the next login to the
+            // account.
             Self::Guesses => 2,
             Self::BlockCheck | Self::FirstRead => 1,
             // Binds beyond this limit go to the directory. With a low limit, six devices that wake up together would

@@ -13,7 +13,7 @@ use super::record::RecordKey;
 
 /// Hashes with the keys that a cache has at the time of each call.
 ///
-/// It borrows the keys from the policy, because a reload replaces keys and TTLs in one swap.
+/// The hasher borrows the keys from the cache's settings, because a reload replaces keys and TTLs in one swap.
 #[derive(Clone, Copy)]
 pub struct Hasher<'a> {
     policy: &'a ArcSwap<StorePolicy>,
@@ -61,7 +61,7 @@ impl<'a> Hasher<'a> {
         NameKeys { current, previous, legacy }
     }
 
-    /// Hashes a password for a record.
+    /// Hashes a password for an account's record.
     #[inline]
     pub fn password_tags(self, record_key: RecordKey, password: &[u8]) -> PasswordTags {
         match self.policy.load().keys.password_tags(&record_key.octets(), password) {
@@ -73,15 +73,15 @@ impl<'a> Hasher<'a> {
     }
 
     /// Adds the hashes under the new key to an attempt that began before a rotation of the hashing key. Without them,
-    /// it would not see the failures that were learned since, and its success would not void them. `hash` must hash its
-    /// name and password anew. Returns false if nothing was missing.
+    /// it would not see the failures that were learned since, and its success would not clear them. `hash` must hash
+    /// its name and password anew. Returns false if nothing was missing.
     pub fn rehash(self, lease: &mut Lease, hash: impl FnOnce() -> Option<Credential>) -> bool {
         let Some(Credential { name, digest, previous: Some(previous), legacy: [current_legacy, previous_legacy] }) =
             self.policy.load().keys.has_previous().then(hash).flatten()
         else {
             return false;
         };
-        // The lease's existing hashes stay first, because its waiters are indexed by them.
+        // The attempt's existing hashes stay first, because the binds that wait for it are indexed by them.
         let own = &mut lease.credential;
         let (other, legacy) = match (own.name, own.digest) {
             hashes if hashes == (name, digest) => (previous, [current_legacy, previous_legacy]),
@@ -103,7 +103,7 @@ impl<'a> Hasher<'a> {
     }
 
     /// Sets whether new entries are hashed with the previous key. This is necessary while a peer does not have the
-    /// current key, because purges from that peer would not match the entries otherwise.
+    /// current key, because flushes and password changes from that peer would not match the entries otherwise.
     pub fn set_hash_with_previous_key(self, with_previous_key: bool) {
         self.common.with_previous_key.store(with_previous_key, Ordering::Relaxed);
     }

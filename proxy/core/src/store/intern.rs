@@ -34,15 +34,15 @@ impl Recipients {
     }
 }
 
-/// Finds equal answers. The entries own them through their `Arc`s.
+/// Finds equal directory answers. The cache entries own them through their `Arc`s.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Interner {
     verdicts: HashMap<Arc<Verdict>, Recipients>,
 }
 
 impl Interner {
-    /// Returns the shared copy of the answer to `name`, or the reason why it cannot be stored. A merged fact gives no
-    /// `name`, because it may be a copy stored under another hash of the same name.
+    /// Returns the shared copy of the answer to `name`, or the reason why it cannot be stored. A failure from a peer
+    /// gives no `name`, because it may be a copy stored under another hash of the same name.
     ///
     /// A configured rule may match a text that differs for each name or each attempt. Once such texts have filled the
     /// table, answers are stored without their text, because a failure that is not cached can lock its account.
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_message_is_reused_for_other_names_only_after_two_names_received_it() {
+    fn an_unrecognized_error_text_is_reused_for_other_names_only_after_two_names_received_it() {
         let (mut interner, answer) = (Interner::default(), Arc::new(verdict(49, b"no")));
         for (name, is_general) in [(ALICE, false), (ALICE, false), (None, false), (BOB, true), (ALICE, true)] {
             interner.intern(&answer, name).unwrap();

@@ -32,7 +32,7 @@ impl fmt::Debug for HashKey {
     }
 }
 
-/// The keyed hash of a name, after folding.
+/// The keyed hash of a name, after its spelling is normalized.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct NameKey(pub [u8; 16]);
 
@@ -170,10 +170,10 @@ impl fmt::Debug for Digest {
 pub struct PasswordTag(pub u64);
 
 impl PasswordTag {
-    /// The upper 48 bits of a tag that stands for no password.
+    /// The upper 48 bits of a placeholder tag, which replaces a password's hash in the state file.
     const BLANK: u64 = 0xB1A2_B1A2_B1A2;
 
-    /// Returns a tag that takes the place of a real one in the state file.
+    /// Returns a placeholder that replaces a password's real hash in the state file.
     pub(super) fn blank(serial: u16) -> Self {
         Self(Self::BLANK << 16 | u64::from(serial))
     }
@@ -189,7 +189,8 @@ impl fmt::Debug for PasswordTag {
     }
 }
 
-/// The tag of a password under the current hashing key and, while it is still accepted, under the previous one.
+/// The tag (keyed hash) of a password under the current hashing key and, while it is still accepted, under the previous
+/// one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PasswordTags {
     pub current: PasswordTag,
@@ -214,7 +215,8 @@ pub struct Credential {
     pub digest: Digest,
     /// Both hashes under the previous hashing key, while that is still accepted.
     pub previous: Option<(NameKey, Digest)>,
-    /// The legacy hashes of the two pairs above, if they differ (see `legacy_hashes.rs`).
+    /// The name and password hashes under both keys as older builds computed them, if they differ (see
+    /// `legacy_hashes.rs`).
     pub legacy: [Option<(NameKey, Digest)>; 2],
 }
 
@@ -241,7 +243,7 @@ impl Credential {
 pub struct NameKeys {
     pub current: NameKey,
     pub previous: Option<NameKey>,
-    /// The legacy hashes of the two keys above, as in [`Credential::legacy`].
+    /// The name's keys under both hashing keys as older builds computed them, as in [`Credential::legacy`].
     pub legacy: [Option<NameKey>; 2],
 }
 
@@ -498,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn different_spellings_of_a_name_hash_differently_without_folding() {
+    fn different_spellings_of_a_name_hash_differently_without_name_normalization() {
         let key = HashKey::from_bytes([1; 32]);
         let keys = Keys::new(&key, None, false);
         assert_ne!(keys.name_keys(b"CN=a"), keys.name_keys(b"cn=a"));

@@ -11,9 +11,9 @@ use super::rotation::Hashes;
 use crate::time::Tick;
 
 impl<W> BindCache<W> {
-    /// Copies what is known about this password from the legacy hash to the current one, and ends the failures under the
-    /// legacy hash that no longer count. Call it before a decision; settling calls it again. Returns what the other members
-    /// must know.
+    /// Copies what is known about this password from the legacy hash to the current one, and ends the failures under
+    /// the legacy hash that no longer count. Call it before a decision; recording the bind's outcome calls it again.
+    /// Returns what the other members must know.
     #[inline]
     #[must_use = "effects must be published"]
     pub fn sync_legacy_hashes(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
@@ -29,7 +29,7 @@ impl<W> BindCache<W> {
     }
 
     fn align(&self, current: Hashes, legacy: Hashes, now: Tick, effects: &mut Vec<StoreEffect>) {
-        // The facts about the name come first, so that no failure that they void is copied.
+        // The name's logins and flushes are copied first, so that no failure that they invalidate is copied.
         effects.extend(self.copy_name_facts(legacy, current, now));
         effects.extend(self.end_voided_failure(legacy, current, now));
         // An outdated failure under the legacy hash would still appear in `explain` and in the state file.

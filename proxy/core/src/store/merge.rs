@@ -5,16 +5,16 @@ use super::key::{Digest, NameKey, PasswordDigest};
 use super::ttl::EventTime;
 use crate::time::Tick;
 
-/// The effect of a name's facts on one of its failures.
+/// The effect of a name's logins, flushes, and password changes on one of its cached failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FailureStatus {
     /// The failure counts.
     Valid,
-    /// The failure expired at this tick. Its level is kept.
+    /// The failure expired at this time. Its TTL escalation level is kept.
     Ended(Tick),
-    /// The failure is void, because the name was purged after the attempt began.
+    /// The failure is invalid, because the name's failures were cleared after the attempt began.
     Purged,
-    /// The failure is void, because the same password succeeded later.
+    /// The failure is invalid, because the same password succeeded later.
     Succeeded,
 }
 
@@ -38,12 +38,12 @@ impl NameFacts {
         }
     }
 
-    /// Merges the facts that a peer knows about the same name.
+    /// Merges what a peer knows about the same name: its logins, and when its failures were cleared.
     ///
-    /// The result must not depend on the order of merging, so a fact for which there is no room cannot just be dropped:
-    /// a failure that it voids would survive at the members that merged in another order. It becomes a purge of the
-    /// whole name instead. That happens to the oldest of three successful passwords, and to the earlier of two purges
-    /// that spare different passwords.
+    /// The result must not depend on the order of merging, so an event for which there is no room cannot just be
+    /// dropped: a failure that it invalidates would survive at the members that merged in another order. Instead, it
+    /// clears all of the name's failures up to its time. That happens to the oldest of three successful passwords, and
+    /// to the earlier of two clearings that spare different passwords.
     pub(super) fn join(&mut self, other: &Self) {
         let Self { name: _, successes, purged, last_good_ended, others_purged, others_except } = other;
         self.purged = self.purged.max(*purged);
@@ -86,7 +86,7 @@ impl NameFacts {
         (self.others_purged, self.others_except) = (at, except);
     }
 
-    /// Returns how the facts affect a failure of `digest` whose attempt began at `sent`.
+    /// Returns how the name's logins and flushes affect a failure of `digest` whose attempt began at `sent`.
     pub(super) fn status_of(&self, digest: &Digest, sent: Tick) -> FailureStatus {
         if self.purged.covers(sent) {
             return FailureStatus::Purged;
@@ -98,24 +98,26 @@ impl NameFacts {
         self.ended_at(digest, sent).map_or(FailureStatus::Valid, FailureStatus::Ended)
     }
 
-    /// Returns when a purge of the name's other passwords ended a failure of this digest.
+    /// Returns when a failure of this password was made to expire early, for example because the name's last known-good
+    /// password failed.
     pub(super) fn ended_at(&self, digest: &Digest, sent: Tick) -> Option<Tick> {
         self.others_purged.tick().filter(|&tick| sent <= tick && digest.password() != self.others_except)
     }
 
-    /// Returns the time of the last purge that applies to this password.
+    /// Returns the last time that this password's failures were cleared.
     pub(super) fn last_purge(&self, digest: &Digest) -> EventTime {
         if digest.password() == self.others_except { self.purged } else { self.purged.max(self.others_purged) }
     }
 
-    /// Returns the time of the last flush or password change. A purge that [`Self::join`] may have created in place of
-    /// a displaced fact does not count. Otherwise, a third successful password would let a sprayed password through,
-    /// which only an administrator may allow.
+    /// Returns the time of the last flush or password change. A clearing of failures that [`Self::join`] may have
+    /// created for an event that it had no room for does not count. Otherwise, a third successful password would let a
+    /// sprayed password through, which only an administrator may allow.
     pub(super) fn flushed_at(&self) -> Option<Tick> {
         self.purged.tick().filter(|_| self.purged > self.others_purged.max(self.successes[1].at))
     }
 
-    /// Returns true if these facts differ from `before` only in a later login with the last known-good password.
+    /// Returns true if what is known about the name differs from `before` only in a later login with the last
+    /// known-good password.
     pub(super) fn only_refreshes(&self, before: &Self) -> bool {
         let [latest, earlier] = before.successes;
         let was_last_good = latest.at > before.last_good_ended.max(before.purged).max(before.others_purged);
@@ -123,7 +125,7 @@ impl NameFacts {
         was_last_good && *self == Self { successes: [refreshed, earlier], ..*before }
     }
 
-    /// Returns the time of the latest fact.
+    /// Returns the time of the latest event that is known for the name.
     pub(super) fn updated_at(&self) -> EventTime {
         let Self { name: _, successes, purged, last_good_ended, others_purged, others_except: _ } = self;
         // Successes are sorted, the latest first.

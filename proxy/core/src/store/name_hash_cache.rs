@@ -8,8 +8,8 @@ const SLOTS: usize = 1_024;
 /// Longest name in bytes that is cached.
 const MAX_NAME_BYTES: usize = 128;
 
-/// The hashes of a name under both foldings. The first half of each is a key of the name, and all of it goes into the
-/// digests of the name's passwords.
+/// The hashes of a name under the current and the legacy normalization. The first half of each is a key of the name,
+/// and all of it goes into the digests of the name's passwords.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct NameHashes {
     pub(super) folded: [u8; 32],

@@ -1,4 +1,5 @@
-//! Stores the facts about names other than their failures: digests of known-good passwords, and the times of purges.
+//! Stores what is known about names other than their failures (*facts*): hashes of known-good passwords, and the times
+//! at which failures were cleared (*purges*).
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -12,8 +13,8 @@ use super::slab::{ClockHand, Slab};
 use super::ttl::EventTime;
 use crate::time::Tick;
 
-/// Facts about a name are kept for `maxTTL` plus this time. A failure that a fact voids may be recorded a request
-/// timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about the fact.
+/// A name's logins and flushes are kept for `maxTTL` plus this time. A failure that they invalidate may be recorded a
+/// request timeout after its attempt began, and then live for `maxTTL`. The rest is time to tell peers about them.
 pub(super) const EXTRA_RETENTION: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug)]
@@ -25,12 +26,12 @@ pub(super) struct NameEntry {
 }
 
 impl NameEntry {
-    /// Returns the time of the latest fact.
+    /// Returns the time of the latest event that is known for the name.
     fn updated_at(&self) -> EventTime {
         self.facts.updated_at().max(self.unsent_success)
     }
 
-    /// Moves `unsent_success` into the facts, and returns them for peers.
+    /// Moves `unsent_success` into the part of the entry that is shared with peers, and returns that part.
     fn apply_unsent_success(&mut self) -> &mut NameFacts {
         let latest = &mut self.facts.successes[0];
         latest.at = latest.at.max(std::mem::take(&mut self.unsent_success));
@@ -55,7 +56,7 @@ impl NameEntry {
     }
 }
 
-/// What a successful bind has added to the facts about its name.
+/// What a successful bind has added to what is known about its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SuccessNews {
     Nothing,
@@ -64,7 +65,7 @@ pub(super) enum SuccessNews {
     Change,
 }
 
-/// A name's facts before and after a merge with those of a peer.
+/// What is known about a name's logins and flushes, before and after a merge with what a peer knows.
 #[derive(Debug)]
 pub(super) struct MergedNameFacts {
     pub(super) before: NameFacts,
@@ -76,15 +77,15 @@ pub(super) struct NameTable {
     slab: Slab<NameEntry>,
     by_name: HashTable<u32>,
     quota: usize,
-    /// Position of the next eviction.
+    /// The slot at which the search for a name to evict continues.
     eviction_hand: ClockHand,
-    /// Position of the next sweep.
+    /// The slot at which the periodic cleanup of old names continues.
     sweep_hand: ClockHand,
     /// Time of the last flush of everything. Peers know it too.
     flushed_all: EventTime,
-    /// Attempts that began up to this time are void for all names, because the facts about some names were evicted. One
-    /// of those may have been a password change, and a late copy of an earlier failure would then refuse the new
-    /// password. Peers do not know this time.
+    /// The failures of attempts that began up to this time are ignored for all names, because some names were evicted
+    /// from this table. One of those may have had a password change, and a late copy of an earlier failure would then
+    /// reject the new password. Peers do not know this time.
     evicted_until: EventTime,
 }
 
@@ -117,30 +118,33 @@ impl NameTable {
         self.slab.get(slot)
     }
 
-    /// Returns whether an attempt sent at `sent` is outdated by a purge or by a success with the same password.
+    /// Returns whether an attempt sent at `sent` is outdated because the name's failures were cleared or the same
+    /// password succeeded.
     pub(super) fn is_late(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
         self.is_void_for_all_names(sent) || self.status_of(name, digest, sent) != FailureStatus::Valid
     }
 
-    /// Returns whether an attempt sent at `sent` is outdated by a purge.
+    /// Returns whether an attempt sent at `sent` is outdated because the name's failures were cleared since.
     pub(super) fn is_purged(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
         self.is_void_for_all_names(sent)
             || matches!(self.status_of(name, digest, sent), FailureStatus::Purged | FailureStatus::Ended(_))
     }
 
-    /// Like [`Self::is_purged`], but also true where [`Self::status_of`] reports a success of the same password instead
-    /// of the purge.
+    /// Returns whether no further bind may wait for an attempt sent at `sent`, because the name's failures were cleared
+    /// since. Like [`Self::is_purged`], but also true where [`Self::status_of`] reports a success of the same password
+    /// instead of the clearing.
     pub(super) fn is_closed(&self, name: &NameKey, digest: &Digest, sent: Tick) -> bool {
         self.is_purged(name, digest, sent)
             || self.get(name).is_some_and(|known| known.facts.ended_at(digest, sent).is_some())
     }
 
-    /// Returns whether an attempt sent at `sent` is outdated for all names, by a flush or by evicted facts.
+    /// Returns whether an attempt sent at `sent` is outdated for all names, by a flush or by the eviction of names from
+    /// this table.
     pub(super) fn is_void_for_all_names(&self, sent: Tick) -> bool {
         self.flushed_all.max(self.evicted_until).covers(sent)
     }
 
-    /// Returns how the facts about the name affect a failure.
+    /// Returns how the name's logins and flushes affect a failure.
     pub(super) fn status_of(&self, name: &NameKey, digest: &Digest, sent: Tick) -> FailureStatus {
         self.get(name).map_or(FailureStatus::Valid, |known| known.status_of(digest, sent))
     }
@@ -168,8 +172,8 @@ impl NameTable {
             let third = latest.digest != digest && earlier.digest != digest;
             if third && earlier.at.within(ttl, now) && earlier.at > known.facts.purged.max(flushed_all) {
                 // More than two valid passwords are in use, as with one-time codes. Do not record the third: whenever
-                // one displaces another, the name is purged up to the displaced success, so its cached failures would
-                // not last.
+                // one displaces another, the name's failures are cleared up to the displaced success, so its cached
+                // failures would not last.
                 return SuccessNews::Nothing;
             }
         }
@@ -192,7 +196,7 @@ impl NameTable {
         if known.facts.successes[0].digest == digest.password() { known.facts.last_good_ended.tick() } else { None }
     }
 
-    /// Returns whether this password was right, and another one has succeeded since.
+    /// Returns whether this password was correct, and another one has succeeded since.
     pub(super) fn is_superseded(&self, name: &NameKey, digest: &Digest) -> bool {
         self.get(name).is_some_and(|known| known.facts.successes[1].digest == digest.password())
     }
@@ -240,7 +244,8 @@ impl NameTable {
         self.get(name)?.last_good()?.at.tick()
     }
 
-    /// Records a purge of the name. After a password change, the last known-good password is no longer valid.
+    /// Records that the name's failures were cleared. After a password change, the last known-good password is no
+    /// longer valid.
     pub(super) fn purged(&mut self, name: &NameKey, at: EventTime, password_changed: bool) {
         let Some(known) = self.get_or_insert(name) else {
             self.evicted_until = self.evicted_until.max(at);
@@ -253,7 +258,7 @@ impl NameTable {
         }
     }
 
-    /// Returns the time of the name's last purge.
+    /// Returns the last time that the name's failures were cleared.
     pub(super) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
         self.get(name)?.facts.purged.tick()
     }
@@ -267,14 +272,14 @@ impl NameTable {
         self.flushed_all
     }
 
-    /// Returns whether the name's other failures may be purged because its last known-good password failed. This is
+    /// Returns whether the name's other failures may be cleared because its last known-good password failed. This is
     /// allowed once per `ttl`. Otherwise a password that succeeds and fails alternately, as at replicas that disagree,
     /// would give every old password a new attempt each time.
     pub(super) fn may_purge_others(&self, name: &NameKey, ttl: Duration, now: Tick) -> bool {
         self.get(name).is_none_or(|known| !known.facts.others_purged.within(ttl, now))
     }
 
-    /// Records a purge of all of the name's passwords except one.
+    /// Records that the failures of all of the name's passwords except one were cleared.
     pub(super) fn others_purged(&mut self, name: &NameKey, except: PasswordDigest, at: EventTime) {
         match self.get_or_insert(name) {
             Some(known) => known.apply_unsent_success().join_others(at, except),
@@ -282,17 +287,17 @@ impl NameTable {
         }
     }
 
-    /// Returns the facts about the name that peers know too.
+    /// Returns the name's logins and flushes, as far as peers know them.
     pub(super) fn replicated_facts(&self, name: &NameKey) -> Option<NameFacts> {
         self.get(name).map(|known| known.facts)
     }
 
-    /// Returns all facts about the name for peers, including a success that has not been sent yet.
+    /// Returns all of the name's logins and flushes for peers, including a success that has not been sent yet.
     pub(super) fn facts_to_replicate(&mut self, name: &NameKey) -> Option<NameFacts> {
         self.get_mut(name).map(|known| *known.apply_unsent_success())
     }
 
-    /// Merges a peer's facts about a name. Returns `None` if there is no room for them.
+    /// Merges what a peer knows about a name's logins and flushes. Returns `None` if there is no room for them.
     pub(super) fn join(&mut self, facts: &NameFacts) -> Option<MergedNameFacts> {
         if self.slot(&facts.name).is_none() && !self.make_room_for(facts.updated_at()) {
             self.evicted_until = self.evicted_until.max(facts.updated_at());
@@ -303,7 +308,8 @@ impl NameTable {
         let mut after = before;
         after.join(facts);
         if after.successes[0].digest != before.successes[0].digest {
-            // The unsent success belongs to the password that was the latest so far. Add it before the merge.
+            // The login that peers were not told about belongs to the password that was the latest so far. Add it
+            // before the merge.
             after = *known.apply_unsent_success();
             after.join(facts);
         }
@@ -311,7 +317,7 @@ impl NameTable {
         Some(MergedNameFacts { before, after })
     }
 
-    /// Shifts all purge times by a clock jump that ended at `now`, so that each purge keeps its age.
+    /// Shifts all times at which failures were cleared by a clock jump that ended at `now`, so that each keeps its age.
     pub(super) fn move_purges(&mut self, jump: Duration, now: Tick) {
         let raise = |past: &mut EventTime| {
             if let Some(tick) = past.tick() {
@@ -328,8 +334,8 @@ impl NameTable {
         raise(&mut self.evicted_until);
     }
 
-    /// Visits the next `slots` slots. Frees names whose facts are older than any failure that they could void, and
-    /// evicts names that exceed a lowered quota.
+    /// Visits the next `slots` slots. Frees names whose logins and flushes are older than any failure that they could
+    /// invalidate, and evicts names that exceed a lowered quota.
     pub(super) fn sweep(&mut self, slots: usize, max_ttl: Duration, now: Tick) {
         for _ in 0..slots.min(self.slab.slots() as usize) {
             let slot = self.sweep_hand.advance(&self.slab);
@@ -375,8 +381,8 @@ impl NameTable {
         slab.get_mut(slot)
     }
 
-    /// Evicts the least recently updated of the next few names at the eviction hand. Its facts may have voided
-    /// failures, so from now on attempts up to their time are void for all names.
+    /// Evicts the least recently updated of the next few names in the eviction scan. Its logins and flushes may have
+    /// invalidated failures, so from now on the failures of attempts up to their time are ignored for all names.
     fn evict(&mut self) {
         if let Some((at, slot)) = self.oldest() {
             self.evicted_until = self.evicted_until.max(at);
@@ -384,8 +390,8 @@ impl NameTable {
         }
     }
 
-    /// Makes room for a name that was last updated at `touched`. Returns false if none of the next few names at the
-    /// eviction hand is older.
+    /// Makes room for a name that was last updated at `touched`. Returns false if none of the next few names in the
+    /// eviction scan is older.
     fn make_room_for(&mut self, touched: EventTime) -> bool {
         if self.slab.len() < self.quota {
             return true;
@@ -400,7 +406,7 @@ impl NameTable {
         }
     }
 
-    /// Returns the least recently updated of the next few names at the eviction hand.
+    /// Returns the least recently updated of the next few names in the eviction scan.
     fn oldest(&mut self) -> Option<(EventTime, u32)> {
         let oldest = self.eviction_hand.find_highest(&self.slab, |known| Reverse(known.updated_at()));
         oldest.map(|(Reverse(at), slot)| (at, slot))

@@ -1,6 +1,6 @@
-//! Identifies the member that created a fact.
+//! Identifies the member that created a cache entry.
 
-/// A 20-bit node tag that orders stamps of the same millisecond.
+/// A 20-bit node tag that orders timestamps of the same millisecond.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin(u32);
 

@@ -11,13 +11,14 @@ use super::ttl::{Servers, Ttls};
 pub struct StorePolicy {
     /// TTL of a password's first failure.
     pub ttl: Duration,
-    /// Upper limit of the TTL, which doubles with each failure. Purges are remembered for the same time.
+    /// Upper limit of the TTL, which doubles with each failure. Flushes and password changes are remembered for the
+    /// same time.
     pub max_ttl: Duration,
     /// TTL of a failure that may soon be outdated, such as the first one of the last known-good password.
     pub first_ttl: Duration,
     pub servers: Servers,
-    /// How far a purge reaches ahead of this node's clock. It must also cover attempts of peers whose clocks are ahead
-    /// by a network delay.
+    /// How far the clearing of failures, as by a flush, reaches ahead of this node's clock. It must also cover attempts
+    /// of peers whose clocks are ahead by a network delay.
     pub max_clock_skew: Duration,
     pub rules: VerdictRules,
     pub keys: Keys,

@@ -16,11 +16,13 @@ use crate::time::Tick;
 
 /// Failures beyond this number stay for their TTL.
 const MAX_FAILURES: usize = 16_384;
-/// Failures above this level are not withdrawn: a password that has failed that often is wrong at other servers too.
-/// Otherwise a server that keeps seeming empty would give an old password a new attempt each time, until it locks.
+/// Failures above this TTL escalation level are not ended early: a password that has failed that often is incorrect at
+/// other servers too. Otherwise a server that keeps seeming empty would give an old password a new attempt each time,
+/// until the account locks.
 const MAX_LEVEL: u8 = 2;
 
-/// A failure that is not tied to a version of the account's password. It is cached, but may be withdrawn.
+/// A failure that is not tied to a version of the account's password. It is cached, but is ended early if its server
+/// turns out to lack the account.
 #[derive(Clone, Debug)]
 pub struct ProvisionalFailure {
     name: NameKey,
@@ -31,13 +33,13 @@ pub struct ProvisionalFailure {
     in_record: Option<Box<AccountFact>>,
 }
 
-/// The provisional failures of one server. It is a list, because any client can fill it with unknown names and a map
-/// would take several times the memory.
+/// The cached failures of one server that are ended early if that server turns out to be empty. It is a list, because
+/// any client can fill it with unknown names and a map would take several times the memory.
 #[derive(Debug, Default)]
 pub struct ProvisionalFailures(Vec<ProvisionalFailure>);
 
 impl ProvisionalFailure {
-    /// Returns the failure among the effects of one answer, unless the account was read.
+    /// Returns the failure among the cache updates that one bind response has caused, unless the account was read.
     pub fn among(effects: &[StoreEffect]) -> Option<Self> {
         let (mut failure, mut in_record) = (None, None);
         for effect in effects {
@@ -49,7 +51,7 @@ impl ProvisionalFailure {
                         digest: *digest,
                         stamp: *stamp,
                         level: *level,
-                        // slapd sends the control only for an entry that it has.
+                        // slapd sends the password policy control only for an entry that it has.
                         shows_entry: verdict.has_password_policy_control(),
                         in_record: None,
                     });
@@ -89,7 +91,7 @@ impl ProvisionalFailures {
         self.keep_latest();
     }
 
-    /// Keeps the latest failure of each password, with the level of its first.
+    /// Keeps the latest failure of each password, with the TTL escalation level of its first failure.
     fn keep_latest(&mut self) {
         self.0.sort_unstable_by_key(|failure| (failure.name, failure.digest.0, failure.stamp));
         self.0.dedup_by(|later, first| {
@@ -123,7 +125,7 @@ impl<W> BindCache<W> {
         let mut effects = Vec::new();
         for ProvisionalFailure { name, digest, stamp, level: _, shows_entry: _, in_record } in failures.0 {
             let stored = self.shards.lock(&name).entries.fact(&name, &digest, max_ttl, now);
-            // Another server may have refused the password since.
+            // Another server may have rejected the password since.
             let Some(stored) = stored.filter(|stored| stored.stamp == stamp) else { continue };
             effects.extend(self.withdraw(stored, now));
             effects.extend(in_record.and_then(|fact| self.withdraw_from_record(&fact)));

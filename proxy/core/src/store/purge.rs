@@ -20,15 +20,15 @@ pub enum FlushScope<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use = "effects must be published"]
 pub struct Flushed {
-    /// Number of live entries removed.
+    /// Number of unexpired entries removed.
     pub removed: usize,
-    /// The purges to send to peers.
+    /// The updates that make peers clear the same failures.
     pub effects: Vec<StoreEffect>,
 }
 
 impl<W> BindCache<W> {
-    /// Purges the failures of `name` after a successful password change or unlock, because any password may be valid
-    /// now.
+    /// Clears the cached failures of `name` after a successful password change or unlock, because any password may be
+    /// valid now.
     ///
     /// Unlike a flush, this resets neither the failure budget nor the guess limit. An attacker can make a write appear
     /// to succeed, for example by giving it the message ID of an abandoned search, and could then guess without limit.
@@ -54,7 +54,7 @@ impl<W> BindCache<W> {
         effects
     }
 
-    /// Purges failures on request.
+    /// Clears cached failures at an administrator's request.
     pub fn flush(&self, scope: FlushScope<'_>, now: Tick) -> Flushed {
         match scope {
             FlushScope::Name(name) => self.purge_name(name, PurgeCause::Flush, now),
@@ -87,7 +87,8 @@ impl<W> BindCache<W> {
     /// stay.
     #[must_use = "effects must be published"]
     pub(super) fn withdraw(&self, failure: FailureFact, now: Tick) -> Option<StoreEffect> {
-        // The replacement must take precedence over the failure at every member, but not over the next attempt.
+        // The expired copy that replaces the failure must take precedence over the original at every member, but not
+        // over the next attempt.
         let stamp = Stamp::from_bits(failure.stamp.bits().saturating_add(1));
         let ended = Fact::Failure(FailureFact { stamp, expires: now, password_version: None, ..failure });
         self.merge(&ended, now).changed.then(|| StoreEffect::Derived(Box::new(ended)))
@@ -96,14 +97,15 @@ impl<W> BindCache<W> {
     fn purge_name(&self, name: &[u8], cause: PurgeCause, now: Tick) -> Flushed {
         let NameKeys { current, previous, legacy } = self.hasher().name_keys(name);
         let mut flushed = self.purge(std::iter::once(current).chain(previous), cause, now);
-        // A failure under a legacy hash may have a copy under the current one, so do not count them twice.
+        // A failure under a name's legacy hash (as older builds computed it) may have a copy under the current one, so
+        // do not count them twice.
         let of_legacy = self.purge(legacy.into_iter().flatten(), cause, now);
         flushed.removed = flushed.removed.max(of_legacy.removed);
         flushed.effects.extend(of_legacy.effects);
         flushed
     }
 
-    /// Purges the given names, and all other names of their accounts.
+    /// Clears the cached failures of the given names, and of all other names of their accounts.
     pub(super) fn purge(&self, names: impl IntoIterator<Item = NameKey>, cause: PurgeCause, now: Tick) -> Flushed {
         let policy = self.policy.load();
         let until = now.after(policy.max_clock_skew);
@@ -111,7 +113,8 @@ impl<W> BindCache<W> {
         let mut names: Vec<NameKey> = names.into_iter().collect();
         let mut records = self.records.write();
         for place in 0..names.len() {
-            // A name whose account was deleted is still linked to it, but is judged by a record of its own.
+            // A name whose account was deleted is still linked to that account, but its attempts are counted in a
+            // separate record for the name.
             let own = RecordKey::Name(names[place]);
             let linked = records.of_name(names[place]).map_or(own, |(record_key, _)| record_key);
             let has_both = linked != own && records.get(own).is_some();

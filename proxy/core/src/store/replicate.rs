@@ -1,4 +1,4 @@
-//! Exchanges facts with peers: merges what they send, and exports what this node knows.
+//! Exchanges cache entries (*facts*) with peers: merges what they send, and exports what this node knows.
 //!
 //! Exports lock a shard only for a few slots at a time.
 
@@ -23,13 +23,13 @@ use crate::time::Tick;
 const SLOTS_PER_LOCK: u32 = 512;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Export {
-    /// Failures (including dormant ones) and facts about names.
+    /// Failures (including expired ones that are still kept), and the logins and flushes of names.
     pub facts: Vec<Fact>,
     /// The cursor for the next call; `None` at the end.
     pub next: Option<u64>,
 }
 
-/// A stored fact, borrowed while its shard is locked.
+/// A cache entry, borrowed while its shard is locked.
 enum StoredFact<'a> {
     Failure(&'a Entry),
     Name(&'a NameFacts),
@@ -49,8 +49,8 @@ impl StoredFact<'_> {
 }
 
 impl<W> BindCache<W> {
-    /// Merges a fact from a peer. Repeated facts change nothing, and their order does not matter. Binds that wait for
-    /// an attempt of this node keep waiting.
+    /// Merges a cache entry from a peer. Repeated entries change nothing, and their order does not matter. Binds that
+    /// wait for an attempt of this node keep waiting.
     pub fn merge(&self, fact: &Fact, now: Tick) -> Merged {
         let ttls = self.policy.load().ttls();
         if self.suspects.is_active() {
@@ -58,7 +58,7 @@ impl<W> BindCache<W> {
         }
         match fact {
             Fact::Failure(fact) => {
-                // This node cannot store the answer. That is not the peer's fault, so ignore the fact.
+                // This node cannot store the directory's response. That is not the peer's fault, so ignore the entry.
                 let Ok(verdict) = self.verdicts.lock().intern(&fact.verdict, None) else { return Merged::default() };
                 let fact = FailureFact { verdict, ..*fact };
                 self.shards.lock(&fact.name).merge_failure(&fact, &ttls, now)
@@ -79,7 +79,7 @@ impl<W> BindCache<W> {
         }
     }
 
-    /// Returns the fact to send to peers because of this effect.
+    /// Returns the cache entry to send to peers because of this change to the cache.
     #[must_use]
     pub fn fact_of(&self, effect: &StoreEffect, now: Tick) -> Option<Fact> {
         match *effect {
@@ -100,23 +100,25 @@ impl<W> BindCache<W> {
         self.shards.lock(name).entries.fact(name, digest, max_ttl, now)
     }
 
-    /// Releases the binds that wait for an attempt made by a peer. The peer sends the facts that result from the
-    /// attempt separately, to [`Self::merge`].
+    /// Releases the binds that wait for an attempt made by a peer. The peer sends the cache entries that result from
+    /// the attempt separately, to [`Self::merge`].
     pub fn conclude(&self, lease: Lease, conclusion: Conclusion, now: Tick) -> Settled<W> {
         let released = self.shards.release_waiters(&lease, &conclusion, now);
         Settled { class: None, conclusion, released, effects: Vec::new() }
     }
 
-    /// Returns up to `limit` facts (at least one, if any are left), starting at `cursor`. The first cursor is 0.
+    /// Returns up to `limit` cache entries (at least one, if any are left), starting at `cursor`. The first cursor
+    /// is 0.
     ///
-    /// The export may miss facts that arrive while it runs. The caller must receive those in another way.
+    /// The export may miss entries that arrive while it runs. The caller must receive those in another way.
     pub fn export(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let mut export = self.export_with_blanks(cursor, limit, now);
         export.facts.retain(|fact| !matches!(fact, Fact::Account(fact) if fact.event.kind.is_blank()));
         export
     }
 
-    /// Like [`Self::export`], but includes the failures that only this member may have.
+    /// Like [`Self::export`], but includes the failures that were restored from a state file without their password
+    /// hashes, which are never sent to other members.
     pub(super) fn export_with_blanks(&self, cursor: u64, limit: usize, now: Tick) -> Export {
         let max_ttl = self.policy.load().max_ttl;
         let mut facts = Vec::with_capacity(limit.min(1 << 16));
@@ -156,15 +158,16 @@ impl<W> BindCache<W> {
         Export { facts, next: None }
     }
 
-    /// Returns the sums over the facts up to `cut`, except those that expire soon. Later facts may still be on their way to
-    /// the other member.
+    /// Returns the Merkle tree of checksums over the cache entries up to `cut`, except those that expire soon. Later
+    /// entries may still be on their way to the other member.
     pub fn tree(&self, cut: Tick, now: Tick) -> Tree {
         let mut tree = Tree::new();
         self.each_selected(cut, now, |leaf, fingerprint, _| tree.add(leaf, fingerprint));
         tree
     }
 
-    /// Returns the facts that [`Self::tree`] sums up on `leaves`, each with its leaf and fingerprint.
+    /// Returns the cache entries that [`Self::tree`] covers with the checksums of `leaves`, each with its leaf and
+    /// fingerprint.
     pub fn on_leaves(&self, leaves: &[u16], cut: Tick, now: Tick) -> Vec<(u16, u64, Fact)> {
         let mut found = Vec::new();
         self.each_on_leaves(leaves, cut, now, |leaf, fingerprint, held| {
@@ -174,7 +177,7 @@ impl<W> BindCache<W> {
     }
 
     /// Like [`Self::on_leaves`], with only the fingerprints of each leaf. Compared with an empty member, every leaf
-    /// differs, and a copy of the facts would need as much memory as the store.
+    /// differs, and a copy of the entries would need as much memory as the store.
     pub fn fingerprints(&self, leaves: &[u16], cut: Tick, now: Tick) -> HashMap<u16, Vec<u64>> {
         let mut found: HashMap<u16, Vec<u64>> = HashMap::new();
         self.each_on_leaves(leaves, cut, now, |leaf, fingerprint, _| found.entry(leaf).or_default().push(fingerprint));
@@ -191,13 +194,13 @@ impl<W> BindCache<W> {
         });
     }
 
-    /// Adapts the store to a `jump` of the cluster clock that has ended at `now`. Returns the number of live failures that
-    /// were dropped.
+    /// Adapts the store to a `jump` of the cluster clock that has ended at `now`. Returns the number of unexpired
+    /// failures that were dropped.
     ///
-    /// A stored time may be correct, or too early by the jump. So failures are dropped, and each purge takes the later
-    /// of its two possible times. If a purge kept its stored time, a flush that was made here just after a pause of the
-    /// machine would miss the failures of that pause. If a purge moved to the current time, last week's `flush --all`
-    /// would empty the cache of every member.
+    /// A stored time may be correct, or too early by the jump. So failures are dropped, and each purge (a clearing of
+    /// failures, as by a flush) takes the later of its two possible times. If a purge kept its stored time, a flush
+    /// that was made here just after a pause of the machine would miss the failures of that pause. If a purge moved to
+    /// the current time, last week's `flush --all` would empty the cache of every member.
     pub fn after_clock_jump(&self, jump: Duration, now: Tick) -> usize {
         self.records.write().after_clock_jump();
         self.shards.after_clock_jump(jump, now)

@@ -1,9 +1,10 @@
-//! Carries purges, successes, and failures from one hashing key to the other while the key is rotated.
+//! Carries flushes, password changes, successes, and failures from one hashing key to the other while the key is
+//! rotated.
 //!
-//! Alice changes her password through a member that does not have the new key yet, so it purges her name under the old
-//! one only. Another member has cached her new password as known-bad under the new key, because she tried it too early.
-//! Only a bind shows that the two hashes belong to one name, and without this her correct password would be rejected
-//! until its TTL ends.
+//! Alice changes her password through a member that does not have the new key yet, so it clears her name's failures
+//! under the old one only. Another member has cached her new password as known-bad under the new key, because she tried
+//! it too early. Only a bind shows that the two hashes belong to one name, and without this her correct password would
+//! be rejected until its TTL ends.
 
 use super::cache::BindCache;
 use super::effect::StoreEffect;
@@ -13,12 +14,12 @@ use super::merge::FailureStatus;
 use super::ttl::EventTime;
 use crate::time::Tick;
 
-/// A name and a password under one folding and one key.
+/// The hashes of a name and a password under one normalization of the name and one hashing key.
 pub(super) type Hashes = (NameKey, Digest);
 
 impl<W> BindCache<W> {
-    /// Ensures that a fact that invalidates this password's failure under one hashing key also invalidates it under the
-    /// other key. Call it before a decision. Returns the effects to send to the other members.
+    /// Ensures that a login or a flush that invalidates this password's failure under one hashing key also invalidates
+    /// it under the other key. Call it before a decision. Returns the updates to send to the other members.
     #[inline]
     #[must_use = "effects must be published"]
     pub fn align_keys(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
@@ -32,13 +33,15 @@ impl<W> BindCache<W> {
                 effects.extend(self.end_voided_failure(from, to, now));
             }
         }
-        // Otherwise, every device's old password would fail again when the previous key is removed.
+        // Copy the failure to the current key. Otherwise, every device's old password would fail again when the
+        // previous key is removed.
         effects.extend(self.copy_failure(previous, current, now));
         effects
     }
 
-    /// Copies a flush or a password change even if this member has no failure that it voids. The name's coordinating
-    /// member may have one, and receives the recent purges with each request.
+    /// Copies a flush or a password change to the other hashing key, even if this member has no failure that it
+    /// invalidates. The name's coordinating member may have one, and receives the recent flushes and changes with each
+    /// request.
     #[must_use = "effects must be published"]
     fn copy_purge(&self, (from, _): Hashes, (to, _): Hashes, now: Tick) -> Option<StoreEffect> {
         let flushed_at = self.shards.lock(&from).names.replicated_facts(&from)?.flushed_at()?;
@@ -59,13 +62,15 @@ impl<W> BindCache<W> {
         self.merge_copy(Fact::Name(copy), now)
     }
 
-    /// Ends a failure that is voided by a fact about another password, which [`translated`] has to leave out.
+    /// Ends a failure that is invalidated by an event that concerns another password, which [`translated`] has to leave
+    /// out.
     #[must_use = "effects must be published"]
     pub(super) fn end_voided_failure(&self, from: Hashes, to: Hashes, now: Tick) -> Option<StoreEffect> {
         self.failure_voided_only_by(from, to, now).map(|sent| self.end_failures(&to.0, sent))
     }
 
-    /// Returns when the attempt began whose failure counts under `to`, although the facts under `from` void it.
+    /// Returns the start of the failed attempt that is still cached under the hashes `to`, although a login or a flush
+    /// under the hashes `from` invalidates it.
     pub(super) fn failure_voided_only_by(&self, from: Hashes, to: Hashes, now: Tick) -> Option<Tick> {
         let sent = self.failure(&to.0, &to.1, now)?.stamp.at();
         let counts = |(name, digest): Hashes| {
@@ -89,7 +94,8 @@ impl<W> BindCache<W> {
     }
 }
 
-/// Returns the facts under other hashes, without those about other passwords than `password`, whose digests are unknown there.
+/// Returns a name's logins and flushes converted to other hashes. Events about passwords other than `password` are
+/// omitted, because their converted hashes are unknown.
 fn translated(facts: &NameFacts, password: PasswordDigest, (name, digest): Hashes) -> NameFacts {
     let NameFacts { name: _, successes: [latest, _], purged, last_good_ended, others_purged, others_except } = *facts;
     let mut copy = NameFacts { purged, last_good_ended, ..NameFacts::nothing(name) };

@@ -1,7 +1,8 @@
 //! Decides what a directory's answer to a bind says about the password.
 //!
-//! Code 49 does not always mean "wrong password": locked, expired and disabled accounts get it with the right password
-//! too. A rejection that outlives the lock is worse than one more attempt, so only the answers in `TABLE` are cached.
+//! Code 49 does not always mean "wrong password": locked, expired and disabled accounts get it with the correct
+//! password too. A rejection that outlives the lockout is worse than one more attempt, so only the answers in `TABLE`
+//! are cached.
 
 use bindproxy_codec::code;
 use bindproxy_config::{VerdictAction, VerdictPreset, VerdictRule, Verdicts};
@@ -13,9 +14,9 @@ use super::verdict::{APACHE_DS_REFUSAL, PolicyError, Verdict};
 pub enum VerdictClass {
     /// The password is valid. Remove its failure and remember it as the last known-good password.
     Success,
-    /// The password is wrong. Record the failure.
+    /// The password is incorrect. Record the failure.
     WrongPassword,
-    /// The name or the password is wrong, but that may change soon. Record the failure with the short TTL.
+    /// The name or the password is incorrect, but that may change soon. Record the failure with the short TTL.
     WrongPasswordShort,
     /// The password is valid, but the account cannot be used now. Remove the password's failure.
     PasswordWasRight,
@@ -36,9 +37,9 @@ impl VerdictClass {
 /// The feature by which a row of the table recognises an answer with result code 49.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnswerPattern {
-    /// FreeIPA's answer to a wrong password while an expired one has grace logins left: no text, the Netscape "password
-    /// expired" control, and a passwordPolicyResponse without an error. OpenLDAP refuses a *right* password that has expired
-    /// with either control, but never with both.
+    /// FreeIPA's answer to an incorrect password while an expired one has grace logins left: no text, the Netscape
+    /// "password expired" control, and a passwordPolicyResponse without an error. OpenLDAP rejects a *correct* password
+    /// that has expired with either control, but never with both.
     FailedGraceLogin,
     /// FreeIPA's answer to every password once the grace logins are used up.
     NoGraceLogin,
@@ -73,9 +74,9 @@ const GOOGLE_REFUSAL: &[u8] = b"Incorrect password";
 /// The answers with code 49 that have a known meaning. The first match wins.
 ///
 /// Active Directory's sub-codes are the Win32 error codes 1317 (0x525), 1326 (0x52e) and so on. It sends 530 to 533 and
-/// 773 only after it has found the password right. This is not reliable for a disabled account (533), so that changes
-/// nothing. With 51f and 54f, a read-only controller says that it cannot reach the one that has the password. A member of
-/// Protected Users gets 52f for every simple bind, also with a wrong password.
+/// 773 only after it has found the password correct. This is not reliable for a disabled account (533), so that answer
+/// leaves the cache unchanged. With 51f and 54f, a read-only controller says that it cannot reach the one that has the
+/// password. A member of Protected Users gets 52f for every simple bind, also with an incorrect password.
 ///
 /// FreeIPA counts each rejection of an expired account as a failure. After a reset by the help desk, Alice's phone
 /// would lock her out unless those rejections are cached. So they are cached, although the correct password eventually
@@ -308,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_says_correctly_whether_each_data_code_is_cached() {
+    fn the_manual_says_correctly_whether_each_active_directory_sub_code_is_cached() {
         let documented = documented_data_codes();
         assert!(documented.contains_key("52e"), "docs/result-codes.md has only {documented:?}");
         for preset in [VerdictPreset::Auto, VerdictPreset::ActiveDirectory] {
@@ -319,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_lists_every_data_code_that_has_a_rule() {
+    fn the_manual_lists_every_active_directory_sub_code_that_has_a_rule() {
         let documented = documented_data_codes();
         for (pattern, _, _) in TABLE {
             if let AnswerPattern::AdData(data) = *pattern {

@@ -1,4 +1,5 @@
-//! Saves the store for a restart, and fits the saved facts to the clock of the process that restores them.
+//! Saves the store for a restart, and adjusts the times of the saved entries to the clock of the process that restores
+//! them.
 //!
 //! Only the host's clock can tell how long a process was down. That clock may be wrong by any amount, as long as it is not
 //! set in between: the file has both the store's time and the host's, and only the host's difference is used.
@@ -15,7 +16,8 @@ use super::replicate::Export;
 use super::ttl::EventTime;
 use crate::time::{MAX_CLOCK_JUMP, Tick};
 
-/// Facts that are exported at a time. glibc keeps the memory of large buffers, so a part must stay small.
+/// The number of cache entries that are exported at a time. glibc keeps the memory of large buffers, so a part must
+/// stay small.
 const FACTS_PER_PART: usize = 400;
 
 /// Whether a process is part of a cluster.
@@ -29,7 +31,7 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Saved {
     pub facts: Vec<Fact>,
-    /// When the facts were saved, on the clock that timestamped them.
+    /// When the cache entries were saved, on the clock that timestamped them.
     pub at: Tick,
     /// The same moment on the host's clock.
     pub host_time: Tick,
@@ -39,10 +41,10 @@ pub struct Saved {
 /// A state file that has been read.
 #[derive(Clone, Debug)]
 pub struct SavedFile {
-    /// The times of the file, and its first facts.
+    /// The times of the file, and its first cache entries.
     pub saved: Saved,
-    /// The other facts. Each part is freed as soon as it is restored, so that the facts of a large site and the store
-    /// do not need their memory at the same time.
+    /// The remaining cache entries of the file. Each part is freed as soon as it is restored, so that the saved entries
+    /// of a large site and the store do not need their memory at the same time.
     pub more: Vec<Vec<Fact>>,
     /// The failures that a device was retrying. Their hit counts are not saved, so without this list they would be
     /// dropped from the next state file.
@@ -54,23 +56,24 @@ impl SavedFile {
         self.saved.facts.iter().chain(self.more.iter().flatten())
     }
 
-    /// Compares the clock of the facts with that of this process, which shows `now` at `host_time`.
+    /// Compares the clock that timestamped the saved entries with that of this process, which shows `now` at
+    /// `host_time`.
     pub fn into_restorable(self, now: Tick, host_time: Tick) -> Restorable {
         Restorable { ahead: difference(self.saved.clock_at(host_time), now), file: self }
     }
 }
 
-/// Saved facts that wait to be restored.
+/// Cache entries from a state file that wait to be restored.
 #[derive(Clone, Debug)]
 pub struct Restorable {
     file: SavedFile,
-    /// Milliseconds by which the clock of this process is ahead of the one that has stamped the facts.
+    /// Milliseconds by which the clock of this process is ahead of the one that timestamped the saved entries.
     ahead: i64,
 }
 
 impl Saved {
     /// Returns the initial cluster time of a member that starts from this file. The member continues the cluster time
-    /// of its last run, so that members that restart together agree, whatever their hosts' clocks show.
+    /// from before its restart, so that members that restart together agree, whatever their hosts' clocks show.
     pub fn first_time_of_member(&self, host_time: Tick) -> Tick {
         match self.by {
             Role::Member => self.clock_at(host_time),
@@ -78,7 +81,7 @@ impl Saved {
         }
     }
 
-    /// Returns what the clock that has stamped the facts would show now, if it had run on.
+    /// Returns what the clock that timestamped the saved entries would show now, if it had run on.
     fn clock_at(&self, host_time: Tick) -> Tick {
         self.at.after(host_time.since(self.host_time))
     }
@@ -98,29 +101,29 @@ impl Restorable {
     fn shift(&self, role: Role, latest_purge: Tick) -> Shift {
         let ahead = self.ahead;
         if self.file.saved.by == Role::Single || role == Role::Single {
-            // No other member has stamped these facts or has copies of them, so each simply keeps its age.
+            // No other member has timestamped these saved entries or has copies of them, so each simply keeps its age.
             return Shift { purges: ahead, others: ahead, latest_purge };
         }
         // If the clocks differ, there are two possible causes. Either the host's clock was set, and the timestamps are
-        // correct, or the other members have started a new cluster time, and the ages are correct. So a purge takes the
-        // later of its two possible times, and every other fact the earlier: in both cases, no failure survives the
-        // flush that invalidated it. Mere drift does not move a purge, because that would invalidate later failures at
-        // all members.
+        // correct, or the other members have started a new cluster time, and the ages are correct. So a purge (a
+        // clearing of failures, as by a flush) takes the later of its two possible times, and every other entry the
+        // earlier: in both cases, no failure survives the flush that invalidated it. Mere drift does not move a purge,
+        // because that would invalidate later failures at all members.
         let is_far_ahead = u64::try_from(ahead).is_ok_and(|ahead| Duration::from_millis(ahead) > MAX_CLOCK_JUMP);
         Shift { purges: if is_far_ahead { ahead } else { 0 }, others: ahead.min(0), latest_purge }
     }
 }
 
 impl<W> BindCache<W> {
-    /// Returns all facts for a state file, in at least one part. The times of the last part are those of the whole file.
-    /// `clocks` reads the store's time and the host's.
+    /// Returns all cache entries for a state file, in at least one part. The times of the last part are those of the
+    /// whole file. `clocks` reads the store's time and the host's.
     pub fn save_in_parts(&self, by: Role, clocks: impl Fn() -> (Tick, Tick)) -> impl Iterator<Item = Saved> {
         let (began, _) = clocks();
         let mut cursor = Some(0);
         std::iter::from_fn(move || {
             let Export { facts, next } = self.export_with_blanks(cursor?, FACTS_PER_PART, began);
             cursor = next;
-            // Read again, so that no fact is later than the file.
+            // Read the clocks again, so that no saved entry is dated later than the file.
             let (at, host_time) = clocks();
             Some(Saved { facts, at, host_time, by })
         })
@@ -135,7 +138,7 @@ impl<W> BindCache<W> {
         })
     }
 
-    /// Merges saved facts into the store of a process with this `role`. Returns how many were new to it.
+    /// Merges saved cache entries into the store of a process with this `role`. Returns how many were new to it.
     #[must_use = "a member must push the new facts to the others"]
     pub fn restore(&self, restorable: Restorable, role: Role, now: Tick) -> usize {
         let (max_ttl, max_clock_skew) = {
@@ -163,10 +166,11 @@ impl<W> BindCache<W> {
         new
     }
 
-    /// Extends the purges of names to their accounts, where only the saved facts know that they belong together.
+    /// Extends the flushes of names to their accounts, where only the state file shows that a name belongs to an
+    /// account.
     ///
-    /// The help desk flushes Alice at a new member, which has no record of her, and so purges just that name. Her failure
-    /// would come back from the saved record, and under her other names.
+    /// The help desk flushes Alice at a new member, which has no record of her, and so clears the failures of just that
+    /// name. Her failure would come back from the saved record, and under her other names.
     fn flushes_of_unknown_accounts(&self, file: &SavedFile) -> Vec<Fact> {
         let names = || {
             file.facts().filter_map(|fact| match fact {
@@ -179,7 +183,7 @@ impl<W> BindCache<W> {
         let mut facts = Vec::new();
         let mut flushed: HashMap<RecordKey, Tick> = HashMap::new();
         for (account, name) in names() {
-            // A write purges the name too, but only a flush is in its record.
+            // A write and a flush both clear the name's failures, but only a flush is noted in the name's record.
             if let Some(at) = self.record(RecordKey::Name(name)).failures_forgotten_at() {
                 let event = AccountEvent { at, kind: EventKind::FailuresForgotten };
                 facts.push(Fact::Account(AccountFact { record_key: account, event }));
@@ -203,11 +207,12 @@ fn difference(from: Tick, to: Tick) -> i64 {
     to.0.wrapping_sub(from.0).cast_signed()
 }
 
-/// The milliseconds that are added to the times in saved facts.
+/// The milliseconds that are added to the times in saved cache entries.
 struct Shift {
     purges: i64,
     others: i64,
-    /// The upper bound for purge times. A purge in the future would keep new failures from being cached.
+    /// The upper bound for the times at which failures were cleared. A time in the future would keep new failures from
+    /// being cached.
     latest_purge: Tick,
 }
 

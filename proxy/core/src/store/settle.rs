@@ -27,11 +27,11 @@ pub enum Outcome {
     Fault,
 }
 
-/// The result of settling a lease.
+/// The result of reporting a forwarded bind's outcome to the cache.
 #[derive(Debug)]
 #[must_use = "waiters stay parked until they are told"]
 pub struct Settled<W> {
-    /// The meaning of the directory's answer. `None` after a fault.
+    /// The meaning of the directory's answer. `None` if nothing was sent or no answer arrived.
     pub class: Option<VerdictClass>,
     /// The outcome to send to peers where binds wait for this attempt.
     pub conclusion: Conclusion,
@@ -46,7 +46,7 @@ impl<W> BindCache<W> {
         self.settle_by_state(lease, outcome, Retention::PlainTtl, now)
     }
 
-    /// Like [`Self::settle`]. If the directory refused the password, `retention` says for how long to remember that.
+    /// Like [`Self::settle`]. If the directory rejected the password, `retention` says for how long to remember that.
     pub fn settle_by_state(&self, lease: Lease, outcome: Outcome, retention: Retention, now: Tick) -> Settled<W> {
         let Outcome::Verdict { verdict, upstream } = outcome else {
             return self.conclude(lease, Conclusion::Fault, now);
@@ -96,9 +96,9 @@ impl<W> BindCache<W> {
                 StoreEffect::PasswordWasRight { name, digest, removed, replicate, ttl }
             }
         };
-        // A password change that passed through before a key rotation has purged the name under the old key only. The
-        // success of an attempt from before that change must not make the former password the last known-good password
-        // under the new key, so look for the purge under both.
+        // A password change that passed through before a key rotation has cleared the name's failures under the old key
+        // only. The success of an attempt from before that change must not make the former password the last known-good
+        // password under the new key, so look for the change under both keys.
         let is_purged = |(name, digest)| self.shards.lock(&name).names.is_closed(&name, &digest, lease.sent_at);
         let is_outdated = previous.is_some_and(|previous| is_purged(previous) || is_purged((name, digest)));
         let record = |name, digest| {
@@ -141,8 +141,8 @@ impl<W> BindCache<W> {
         let stamp = Stamp::new(lease.sent_at, self.origin());
         let short = class == VerdictClass::WrongPasswordShort;
         let is_suspect = self.suspects(upstream);
-        // A suspect server may not have checked the password. If the failure were tied to a password version that does
-        // not change, Alice's correct password would be rejected for a day.
+        // A server that is suspected of an outage may not have checked the password. If the failure were tied to a
+        // password version that does not change, Alice's correct password would be rejected for a day.
         let password_version = match retention.password_version() {
             _ if short => None,
             Some(version) if is_suspect => Some(for_ttl(version)),
@@ -177,13 +177,13 @@ impl<W> BindCache<W> {
         self.upstreams.is_suspect(server)
     }
 
-    /// Drops the trust state of directory servers that were removed.
+    /// Forgets whether directory servers that were removed from the configuration were suspected of an outage.
     pub fn retain_servers(&self, is_kept: impl Fn(&str) -> bool) {
         self.upstreams.retain(is_kept);
     }
 
-    /// Updates the upstream's trust state after a rejection. A rejection by a suspect server starts or extends the
-    /// period in which an outage is suspected.
+    /// Updates, after a rejection, whether the server is suspected of an outage. A rejection by a suspect server starts
+    /// or extends the period in which an outage is suspected.
     fn update_trust(
         &self,
         upstream: &Arc<str>,

@@ -1,5 +1,5 @@
-//! One shard: the names that share a lock, with their failures, other facts and attempts in flight. Every method is one
-//! atomic step under that lock.
+//! One shard: the names that share a lock, with their failures, logins, flushes, and attempts in flight. Every method
+//! is one atomic step under that lock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,17 +21,17 @@ use crate::time::Tick;
 /// Slots visited while a shard is locked once.
 pub(super) const SWEEP_SLOTS_PER_LOCK: usize = 256;
 
-/// The result of merging a fact from a peer.
+/// The result of merging a cache entry from a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use = "its effects must be counted, and a newer fact sent back"]
 pub struct Merged {
-    /// Whether the fact was new to this node.
+    /// Whether the peer's entry was new to this node.
     pub changed: bool,
-    /// Whether it was only a later login with the last known-good password.
+    /// Whether the peer's entry was only a later login with the last known-good password.
     pub is_refresh: bool,
     /// Failures added or removed, for metrics and logs.
     pub effects: Vec<StoreEffect>,
-    /// A newer local fact that overrides the merged one. Send it back, because the peer does not know it.
+    /// A newer local entry that overrides the merged one. Send it back, because the peer does not know it.
     pub newer: Option<Fact>,
 }
 
@@ -42,22 +42,22 @@ pub(super) struct Shard<W> {
     pub(super) flights: Flights<W>,
 }
 
-/// What was stored about an attempt's digest under the previous hashing key.
+/// What was stored about an attempt's name and password under the previous hashing key.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct FromPreviousKey {
     level: Option<u8>,
     pub(super) last_good: bool,
     had_good_password: bool,
-    /// Whether the purge of the name's other passwords, which is allowed once per TTL, has happened under the previous
-    /// key.
+    /// Whether the failures of the name's other passwords were already cleared under the previous key. That is allowed
+    /// once per TTL.
     has_purged_others: bool,
-    /// Whether a purge or a success under the previous key voids the directory's answer.
+    /// Whether a flush, a password change, or a success under the previous key invalidates the directory's answer.
     late: bool,
     /// Whether another attempt has already recorded the failure under the previous key.
     is_live: bool,
 }
 
-/// Whether a name was purged under the previous hashing key after an attempt was sent.
+/// Whether a name's failures were cleared under the previous hashing key after an attempt was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PreviousKey {
     Purged,
@@ -68,9 +68,10 @@ pub(super) enum PreviousKey {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NewFailure<'a> {
     pub(super) verdict: &'a Arc<Verdict>,
-    /// Whether the failure gets the TTL of level 0, because it may soon be outdated.
+    /// Whether the failure gets the short `firstTTLSeconds`, because it may soon be outdated.
     pub(super) short: bool,
-    /// Whether the server is suspect, so that a password which fails for the first time gets a second attempt.
+    /// Whether the server is suspected of an outage, so that a password which fails for the first time gets a second
+    /// attempt.
     pub(super) is_suspect: bool,
     /// See [`crate::account::decide::Retention::AsIfUnknown`].
     pub(super) may_be_locked: bool,
@@ -83,7 +84,7 @@ pub(super) struct NewFailure<'a> {
 /// The result of recording a valid password.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordedSuccess {
-    /// Whether a live failure was removed.
+    /// Whether an unexpired cached failure was removed.
     pub(super) removed: bool,
     pub(super) news: SuccessNews,
 }
@@ -133,7 +134,8 @@ impl<W> Shard<W> {
     ///
     /// This includes the waiters of another identical attempt, because this success proves as much as that attempt's
     /// would. Otherwise, every login of a busy service account would wait, on average, for half of another login. A
-    /// success from before a purge may be the last one of an old password, so it releases only its own waiters.
+    /// success from before a flush or a password change may be the last one of an old password, so it releases only its
+    /// own waiters.
     #[must_use = "waiters stay parked until they are told"]
     pub(super) fn release_to_bind(&mut self, lease: &Lease, previous: PreviousKey, now: Tick) -> Vec<(W, Release)> {
         let Credential { name, digest, previous: _, legacy: _ } = &lease.credential;
@@ -153,8 +155,8 @@ impl<W> Shard<W> {
         waiters.into_iter().map(forward).collect()
     }
 
-    /// Continues after a fault of `lease`. If the answer has arrived meanwhile, all waiters get it. Otherwise the next
-    /// one forwards its bind.
+    /// Continues after the attempt of `lease` got no usable answer. If a cached failure has arrived meanwhile, all
+    /// waiters get its answer. Otherwise the next one forwards its bind.
     #[must_use = "waiters stay parked until they are told"]
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
@@ -167,7 +169,7 @@ impl<W> Shard<W> {
         promoted.map(|(waiter, lease)| (waiter, Release::Forward(lease))).into_iter().collect()
     }
 
-    /// Records that the password of `lease` is wrong.
+    /// Records that the password of `lease` is incorrect.
     #[must_use = "effects must be published"]
     pub(super) fn learn(
         &mut self,
@@ -240,7 +242,8 @@ impl<W> Shard<W> {
         }
     }
 
-    /// Ends the failures up to the one of `digest`, because the account has changed since. They keep their levels.
+    /// Ends the failures up to the one of `digest`, because the account has changed since. They keep their TTL
+    /// escalation levels.
     #[must_use = "effects must be published"]
     pub(super) fn account_changed(
         &mut self,
@@ -253,7 +256,7 @@ impl<W> Shard<W> {
         Some(self.end_failures(name, stored.stamp.at(), ttls))
     }
 
-    /// Ends the failures of attempts up to `until`. They keep their levels.
+    /// Ends the failures of attempts up to `until`. They keep their TTL escalation levels.
     pub(super) fn end_failures(&mut self, name: &NameKey, until: Tick, ttls: &Ttls) -> StoreEffect {
         self.names.others_purged(name, PasswordDigest::NONE, EventTime::at(until));
         let voided = self.apply_name_facts(name);
@@ -266,11 +269,11 @@ impl<W> Shard<W> {
         }
     }
 
-    /// Applies the facts about a name to its failures and attempts in flight.
+    /// Applies a name's logins, flushes, and password changes to its failures and its attempts in flight.
     pub(super) fn apply_name_facts(&mut self, name: &NameKey) -> VoidedFailures {
         let Self { entries, names, flights } = self;
-        // No further bind may join an attempt that a purge has outdated. A success of the same password alone is no
-        // such reason.
+        // No further bind may wait for an attempt from before the name's failures were cleared. A success of the same
+        // password alone does not prevent that waiting.
         flights.close(Some(name), |digest, sent| names.is_closed(name, digest, sent));
         entries.void_failures(name, |digest, sent| names.status_of(name, digest, sent))
     }
@@ -295,21 +298,22 @@ impl<W> Shard<W> {
             if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
                 removed |= stored.live;
                 voids_failure = true;
-                // The success must also void a failure from a node whose clock is ahead.
+                // The success must invalidate the stored failure even if that came from a node whose clock is ahead.
                 at = at.max(stored.stamp.at());
             }
             self.entries.remove(name, &digest);
         }
         let news = self.names.succeeded(name, password, voids_failure, ttls.ttl, at);
         if news != SuccessNews::Nothing {
-            // Recording a third password may have turned an earlier success into a purge.
+            // Only two successful passwords are kept for a name. Recording a third may have dropped the oldest, which
+            // clears all failures up to its time.
             self.entries.void_failures(name, |digest, sent| self.names.status_of(name, digest, sent));
         }
         RecordedSuccess { removed, news }
     }
 
-    /// Removes what is stored about a digest under the previous hashing key, and returns it for the entry under the
-    /// current one.
+    /// Removes what is stored about a name and password under the previous hashing key, and returns it for the entry
+    /// under the current one.
     pub(super) fn take_from_previous_key(
         &mut self,
         name: &NameKey,
@@ -319,8 +323,8 @@ impl<W> Shard<W> {
         now: Tick,
     ) -> FromPreviousKey {
         let stored = self.entries.stored(name, digest, wrong.ttls.max_ttl, now);
-        // Keep a newer stored failure even if it is live, because the current failure may arrive too late to replace
-        // it.
+        // Keep a newer stored failure even if it has not expired, because the current failure may arrive too late to
+        // replace it.
         let overtaken = stored.is_some_and(|stored| stored.stamp >= wrong.stamp);
         if overtaken || self.names.is_late(name, digest, sent_at) {
             return FromPreviousKey { late: true, ..FromPreviousKey::default() };
@@ -445,7 +449,8 @@ impl<W> Shard<W> {
         Merged { changed: true, is_refresh: effects.is_empty() && after.only_refreshes(&before), effects, newer }
     }
 
-    /// Removes all failures, and moves every purge by the jump. Returns the number of live failures.
+    /// Removes all failures, and moves the times of flushes and password changes by the clock jump. Returns the number
+    /// of unexpired failures.
     pub(super) fn after_clock_jump(&mut self, jump: Duration, now: Tick) -> usize {
         self.names.move_purges(jump, now);
         self.flights.close(None, |_, _| true);

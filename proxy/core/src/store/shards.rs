@@ -25,13 +25,13 @@ const RECENT_SUCCESS: Duration = Duration::from_secs(1);
 /// Fill level of the store, and counters since its creation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Stats {
-    /// Entries that answer binds, as of the last sweep.
+    /// Entries that answer binds, as of the last cleanup of expired entries.
     pub live: usize,
     /// Expired entries, which only keep count of their failures.
     pub dormant: usize,
     /// Maximum of `live + dormant`.
     pub capacity: usize,
-    /// Names with facts other than failures. Also limited by `capacity`.
+    /// Names for which a login or a flush is stored. Also limited by `capacity`.
     pub names: usize,
     /// Attempts that identical binds can wait for.
     pub in_flight: usize,
@@ -43,11 +43,11 @@ pub struct Stats {
     pub evicted: u64,
     /// Entries that reached the end of their TTL.
     pub expired: u64,
-    /// Leases that were never settled. Each of them is a bug in the caller.
+    /// Attempts whose outcome was never reported to the cache. Each of them is a bug in the caller.
     pub leases_lost: u64,
 }
 
-/// What is known about each name: its failures, known-good passwords, purges and attempts in flight. The names are
+/// What is known about each name: its failures, known-good passwords, flushes, and attempts in flight. The names are
 /// spread over several locks, and no method holds two of them at once.
 pub struct Shards<W>(Box<[Mutex<Shard<W>>]>);
 
@@ -64,8 +64,8 @@ impl<W> Shards<W> {
         self.0.len()
     }
 
-    /// Changes the maximum number of entries. If it is lower, the next sweeps remove the excess. The number of shards
-    /// does not change, so a tiny store that has to become huge should be created anew.
+    /// Changes the maximum number of entries. If it is lower, the periodic cleanup removes the excess. The number of
+    /// shards does not change, so a tiny store that has to become huge should be created anew.
     pub fn set_max_entries(&self, max_entries: u32) {
         let quota = (max_entries as usize / self.0.len()).max(usize::from(max_entries > 0));
         for shard in &self.0 {
@@ -99,14 +99,14 @@ impl<W> Shards<W> {
         is((name, digest)) || previous.is_some_and(is)
     }
 
-    /// Returns whether this is one of the last two passwords that were right for the name, even if it no longer is.
+    /// Returns whether this is one of the last two passwords that were correct for the name, even if it no longer is.
     pub fn was_right(&self, credential: &Credential) -> bool {
         let Credential { name, digest, previous, legacy: _ } = *credential;
         let was = |(name, digest)| self.lock(&name).names.was_right(&name, &digest);
         was((name, digest)) || previous.is_some_and(was)
     }
 
-    /// Returns true if the store knows of any password that has been right for this name.
+    /// Returns true if the store knows of any password that has been correct for this name.
     pub fn has_logged_in(&self, name: &NameKey) -> bool {
         self.lock(name).names.had_good_password(name)
     }
@@ -141,7 +141,7 @@ impl<W> Shards<W> {
         stored_under((name, digest)).or_else(|| previous.and_then(stored_under))
     }
 
-    /// Returns how often this member has refused the password from the cache.
+    /// Returns how often this member has rejected the password from the cache.
     pub(crate) fn hits(&self, credential: &Credential) -> u32 {
         credential.hashes().map(|(name, digest)| self.lock(&name).entries.hits(&name, &digest)).max().unwrap_or(0)
     }
@@ -157,8 +157,8 @@ impl<W> Shards<W> {
         let stamps = |name| self.lock(&name).entries.stamps_since(&name, since);
         let current = stamps(credential.name);
         let mut previous = credential.previous.map(|(name, _)| stamps(name)).unwrap_or_default();
-        // A failure that was copied to the new hashing key is there twice, with the same stamp. Guesses that were sent
-        // together have the same stamp too, so each copy cancels only one original.
+        // A failure that was copied to the new hashing key is there twice, with the same timestamp. Guesses that were
+        // sent together have equal timestamps as well, so each copy cancels only one original.
         for stamp in &current {
             if let Some(original) = previous.iter().position(|it| it == stamp) {
                 previous.swap_remove(original);
@@ -167,7 +167,7 @@ impl<W> Shards<W> {
         current.len() + previous.len()
     }
 
-    /// Returns all facts about a name except its failures, for peers.
+    /// Returns a name's logins and flushes, in the form in which they are sent to peers.
     pub fn name_facts(&self, name: &NameKey) -> Option<NameFacts> {
         self.lock(name).names.facts_to_replicate(name)
     }
@@ -177,12 +177,14 @@ impl<W> Shards<W> {
         self.lock(name).names.replicated_facts(name)?.flushed_at()
     }
 
-    /// Like [`Self::flushed_at`], but also counts a purge that stands in for facts which a merge had no room for.
+    /// Like [`Self::flushed_at`], but also counts a clearing of the name's failures that stands in for events which a
+    /// merge had no room for.
     pub(crate) fn purged_at(&self, name: &NameKey) -> Option<Tick> {
         self.lock(name).names.purged_at(name)
     }
 
-    /// Returns the purges of the last `time` that void attempts of this name.
+    /// Returns the events within the last `time`, such as flushes and password changes, that invalidate this name's
+    /// failures.
     pub(crate) fn recent_purges(&self, name: &NameKey, time: Duration, now: Tick) -> Vec<Fact> {
         let shard = self.lock(name);
         let of_name =
@@ -191,7 +193,7 @@ impl<W> Shards<W> {
         of_name.map(Fact::Name).into_iter().chain(of_all.map(Fact::FlushedAll)).collect()
     }
 
-    /// Returns the time up to which attempts with this name and password are void.
+    /// Returns the time up to which the failures of this name and password have been cleared.
     pub(crate) fn last_purge(&self, name: &NameKey, digest: &Digest) -> EventTime {
         let shard = self.lock(name);
         let of_name = shard.names.replicated_facts(name).map(|facts| facts.last_purge(digest));
@@ -235,7 +237,8 @@ impl<W> Shards<W> {
         }
     }
 
-    /// Releases waiting binds after a fault. Their answer may have arrived meanwhile, under either hashing key.
+    /// Releases waiting binds after the attempt that they waited for got no usable answer. Their answer may have
+    /// arrived meanwhile, under either hashing key.
     #[must_use = "waiters stay parked until they are told"]
     fn fault(&self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
         let previous = lease.credential.previous;
@@ -247,7 +250,7 @@ impl<W> Shards<W> {
         }
     }
 
-    /// Purges all names. Returns the number of live failures that were removed.
+    /// Clears the failures of all names. Returns the number of unexpired failures that were removed.
     pub(super) fn purge_all(&self, until: EventTime) -> usize {
         self.0.iter().map(|shard| shard.lock().purge_all(until)).sum()
     }
@@ -268,7 +271,7 @@ impl<W> Shards<W> {
         }
     }
 
-    /// Returns all statistics except `verdicts`, which the cache counts.
+    /// Returns all statistics except `verdicts`, the number of different directory responses, which the cache counts.
     pub(super) fn stats(&self) -> Stats {
         let mut stats = Stats::default();
         for shard in &self.0 {

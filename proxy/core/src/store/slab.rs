@@ -1,8 +1,9 @@
-//! A table with stable slot numbers. It needs half the memory of boxed nodes, and a clock hand can walk it.
+//! A table with stable slot numbers. It needs half the memory of boxed nodes, and eviction can scan it in a circle (the
+//! clock algorithm).
 
 /// Slots per page. Pages never move, so the table grows without copying while a lock is held.
 const SLOTS_PER_PAGE: usize = 256;
-/// Values that a clock hand compares to find the one to evict.
+/// The number of values that are compared to find the one to evict.
 const EVICTION_SAMPLE_SLOTS: u32 = 16;
 
 /// Values in numbered slots. Free slots are reused first.

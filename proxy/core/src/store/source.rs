@@ -1,4 +1,4 @@
-//! The source of a bind, as the soft lockout, quotas and reports distinguish it.
+//! The source of a bind (a client address or a named application), as soft lockout, quotas and reports distinguish it.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -17,8 +17,8 @@ pub struct Source {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SourceTag(pub u32);
 
-/// Identifies one of `applications` by a hash of its name. The hash has no key, so a block survives a rotation of the
-/// hashing key.
+/// Identifies one of the configuration's `applications` by a hash of its name. The hash has no key, so the block of an
+/// application survives a rotation of the hashing key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct ApplicationId(NonZeroU32);
 
@@ -28,7 +28,8 @@ impl ApplicationId {
         Self(NonZeroU32::new(u32::from_be_bytes([a, b, c, d])).unwrap_or(NonZeroU32::MIN))
     }
 
-    /// Returns `ff00:0:HASH::`. It is a multicast address, so no client has it.
+    /// Returns the placeholder address that stands for this application, `ff00:0:HASH::`. It is a multicast address, so
+    /// no client has it.
     fn address(self) -> Ipv6Addr {
         Ipv6Addr::from_bits(0xFF00 << 112 | u128::from(self.0.get()) << 64)
     }
@@ -60,7 +61,8 @@ impl Source {
         self.address
     }
 
-    /// Returns the address under which guesses are counted: the one that stands for the application, or else the client's.
+    /// Returns the address under which password guesses are counted: the application's placeholder address, or else the
+    /// client's address.
     pub(crate) fn counted_address(self) -> Option<IpAddr> {
         match self.application {
             Some(application) => Some(IpAddr::V6(application.address())),
@@ -124,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tag_depends_on_the_application_and_the_quota_on_the_address() {
+    fn a_sources_tag_depends_on_its_application_and_its_quota_bucket_on_its_address() {
         let [webmail, wiki] = ["Webmail", "Wiki"].map(|name| Some(ApplicationId::of(name)));
         let address = source("10.0.0.1");
         let pod = address.with_application(webmail);
@@ -137,14 +139,15 @@ mod tests {
         assert_eq!(pod.to_string(), "10.0.0.1");
     }
 
-    /// State files contain this address, so it must not change. The BLAKE3 hash of "abc" begins with 6437b3ac.
+    /// State files contain an application's placeholder address, so it must not change. The BLAKE3 hash of "abc" begins
+    /// with 6437b3ac.
     #[test]
     fn the_placeholder_address_of_an_application_name_never_changes() {
         assert_eq!(ApplicationId::of("abc").address().to_string(), "ff00:0:6437:b3ac::");
     }
 
     #[test]
-    fn neighbouring_addresses_fall_into_different_buckets() {
+    fn neighbouring_addresses_fall_into_different_quota_buckets() {
         let mut seen = [0_u32; 1024];
         for host in 0..=255_u32 {
             seen[Source::from(IpAddr::from(0x0A00_0000_u32.wrapping_add(host).to_be_bytes())).bucket(1024)] += 1;

@@ -1,4 +1,4 @@
-//! Folds a name further than [`FoldedName`], for the cache.
+//! Normalizes (folds) a bind name further than [`FoldedName`] does, for the cache.
 
 use std::borrow::Cow;
 
@@ -9,11 +9,12 @@ pub(super) struct Spelling<'a> {
     /// The form that is identical for names that every directory treats as one account. A cached failure applies only
     /// to this form.
     pub(super) certain: Cow<'a, [u8]>,
-    /// The form without surplus spaces, if the name has any. Directories treat such spaces differently, so a failure
-    /// under that name may mean an unknown name with the correct password. A flush or a new password must still clear
-    /// that failure.
+    /// The form without surplus spaces, if the name has any. Directories treat such spaces differently, so a bind with
+    /// surplus spaces may fail as an unknown name even with the correct password. A flush or a new password must still
+    /// clear that failure.
     pub(super) likely: Option<Vec<u8>>,
-    /// As [`FoldedName`] leaves it, if that is not the only form. The legacy hash is made from it.
+    /// The name as [`FoldedName`] normalizes it, if the name has other forms too. The legacy hash, which older state
+    /// files contain, is made from this form.
     pub(super) ascii_folded: Option<&'a [u8]>,
 }
 

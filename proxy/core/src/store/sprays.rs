@@ -1,8 +1,9 @@
 //! Detects passwords that fail for many accounts (password spraying), and the accounts for which such a password is
 //! correct.
 //!
-//! Passwords that are still being counted and sprayed ones have a table each, so that a flood of random passwords cannot
-//! displace a sprayed one. All times are of the process's own clock: nothing here is shared with other members.
+//! One table holds the passwords whose failures are still being counted, and another holds the sprayed passwords. They
+//! are separate, so that a flood of random passwords cannot displace a sprayed one. All times are of the process's own
+//! clock: nothing here is shared with other members.
 
 use std::collections::HashMap;
 use std::mem;
@@ -16,19 +17,22 @@ use super::source::Source;
 use crate::account::AccountId;
 use crate::time::ProcessTick;
 
-/// The passwords that are being counted. The hash selects a set, and a password displaces one of its own set.
+/// The number of sets in the table of passwords whose failures are being counted. A password's hash selects its set,
+/// and it can evict only a password of that set.
 const SETS: usize = 1024;
 const PASSWORDS_PER_SET: usize = 16;
 const MAX_SPRAYED: usize = 1024;
 const MAX_HITS: usize = 1024;
-/// The names for which a sprayed password was refused are kept in two generations of this size.
+/// The names for which a sprayed password was refused are kept in two tables of this size, a newer and an older
+/// generation.
 const REFUSED_NAMES_PER_GENERATION: usize = 7_000;
 /// The maximum number of events that wait for the audit output. Those about newly sprayed passwords take at most
-/// [`MAX_SPRAYED`] places, so that there is always room for hits.
+/// [`MAX_SPRAYED`] places, so that there is always room for hits (successful binds with a sprayed password).
 const MAX_EVENTS: usize = 8_192;
 const MAX_NAME_BYTES: usize = 512;
 
-/// The keyed hash of a password without a name. One guess tests it against all entries, so it must not leave the process.
+/// The keyed hash of a password alone, without the bind name. An attacker could test one guess against all such hashes
+/// at once, so they must not leave the process.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PasswordHash(pub u64);
 
@@ -37,7 +41,7 @@ pub struct PasswordHash(pub u64);
 pub struct ObservedBind<'a> {
     pub name: &'a [u8],
     pub key: NameKey,
-    /// `None` if the name was not resolved.
+    /// `None` if the bind name was not resolved to an account.
     pub account: Option<AccountId>,
     pub source: Source,
     pub listener: &'a Arc<str>,
@@ -73,7 +77,7 @@ pub struct Spray {
     pub last: ProcessTick,
 }
 
-/// A *hit*: the binds of one name from one source in which a sprayed password was right.
+/// A *hit*: the binds of one name from one source in which a sprayed password was correct.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hit {
     pub name: Arc<[u8]>,
@@ -83,7 +87,7 @@ pub struct Hit {
     pub password: u64,
     pub count: u64,
     pub last: ProcessTick,
-    /// When it was last reported to the audit output.
+    /// When this hit (a successful bind with a sprayed password) was last reported to the audit output.
     pub told: ProcessTick,
 }
 
@@ -105,7 +109,7 @@ struct CountedPassword {
 
 struct Sprayed {
     spray: Spray,
-    /// Each account sets one bit.
+    /// A bitmap for estimating the number of accounts for which the password was tried. Each account sets one bit.
     accounts: Box<[u64; 32]>,
 }
 
@@ -132,7 +136,8 @@ pub enum Insertion {
 
 pub struct Sprays {
     rules: Spraying,
-    /// The time after which the same hit is reported again. `None` if there is no audit output.
+    /// The time after which the same hit (a successful bind with a sprayed password) is reported again. `None` if there
+    /// is no audit output.
     interval: Option<Duration>,
     counted: Vec<Vec<CountedPassword>>,
     sprayed: HashMap<PasswordHash, Sprayed>,
@@ -162,7 +167,7 @@ impl Sprays {
         }
     }
 
-    /// Changes the rules and keeps the counts.
+    /// Changes the rules for detecting spraying, and keeps the counts of failed passwords.
     pub fn configure(&mut self, rules: Spraying, interval: Option<Duration>) {
         (self.rules, self.interval) = (rules, interval);
         if rules.mode == SprayingMode::Report {
@@ -179,7 +184,7 @@ impl Sprays {
         self.latest.map_or(ProcessTick(0), |latest| latest.after(self.window()))
     }
 
-    /// Counts a password that was wrong.
+    /// Counts a failed bind toward classifying its password as sprayed.
     pub fn failed(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> Insertion {
         if self.note_attempt(hash, bind, now).is_some() {
             return Insertion::Enough;
@@ -226,7 +231,8 @@ impl Sprays {
         true
     }
 
-    /// Returns true if a password that was right is sprayed, and records the hit. The hash is not kept.
+    /// Returns true if a password that the directory accepted is a sprayed one, and records that bind as a hit. The
+    /// hash is not kept.
     pub fn accepted(&mut self, hash: PasswordHash, bind: &ObservedBind<'_>, now: ProcessTick) -> bool {
         let sprayed = self.sprayed.get(&hash).filter(|sprayed| now.since(sprayed.spray.last) < self.window());
         let Some(password) = sprayed.map(|sprayed| sprayed.spray.number) else { return false };
@@ -249,7 +255,8 @@ impl Sprays {
         true
     }
 
-    /// Forgets all passwords. The hits stay, because their accounts still need a new password.
+    /// Forgets all passwords. The hits (successful binds with a sprayed password) stay, because their accounts still
+    /// need a new password.
     pub fn forget_passwords(&mut self) {
         self.counted.iter_mut().for_each(Vec::clear);
         self.sprayed.clear();
@@ -298,7 +305,8 @@ impl Sprays {
     }
 }
 
-/// Returns the place of a password in its set. In a full set, it displaces the oldest of those with the fewest accounts.
+/// Returns the position of a password in its set of table slots. If the set is full, the password evicts the oldest of
+/// the passwords that failed for the fewest accounts.
 fn place_in(
     set: &mut Vec<CountedPassword>,
     hash: PasswordHash,

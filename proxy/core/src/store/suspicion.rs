@@ -1,4 +1,5 @@
-//! Tracks the period in which a suspect server's failures may be due to an outage, and paces their extra tries.
+//! Tracks the period in which a server's rejections may be due to an outage of its password backend. Also paces the
+//! extra tries, in which a cached failed password is forwarded again to test whether the outage is over.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,20 +11,23 @@ use crate::time::Tick;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Suspicion {
-    /// One TTL before the server became suspect, because an outage takes a while to become visible at a small site.
+    /// The start of the suspected outage: one TTL before the server became suspect, because an outage takes a while to
+    /// become visible at a small site.
     since: Tick,
-    /// Like `since`, but not before the end of the last outage.
+    /// The start of the suspected outage like `since`, but not before the end of the previous outage.
     first_failures_since: Tick,
-    /// One TTL after the last failure from a suspect server ends. This period outlasts the server's suspect status:
-    /// after the repair, logins by unaffected users may clear that status before any affected user has logged in.
+    /// The end of the suspected outage: one TTL after the last cached failure from a suspect server expires. This
+    /// period outlasts the server's suspect status: after the repair, logins by unaffected users may clear that status
+    /// before any affected user has logged in.
     until: Tick,
-    /// The extra tries become rarer from this time on.
+    /// The pauses between extra tries (cached failed passwords that are forwarded again) grow with the time since this
+    /// moment.
     began: Tick,
     last_good_refused: Tick,
     next_try: Tick,
 }
 
-/// A suspected password has succeeded at this time.
+/// The end of an outage: a password that had failed during the suspected outage has succeeded at the time `at`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Recovery {
     pub(super) suspicion: Suspicion,
@@ -33,24 +37,25 @@ pub(super) struct Recovery {
 #[derive(Clone, Copy, Debug, Default)]
 struct SuspectsState {
     suspicion: Option<Suspicion>,
-    /// Set until the failures are withdrawn.
+    /// Set from the end of an outage until the failures that were cached during it are cleared.
     recovery: Option<Recovery>,
     last_recovery: Tick,
 }
 
-/// There is one suspicion for all servers, because a failure does not say which server has caused it.
+/// The state of a suspected password backend outage. All servers share it, because a cached failure does not record
+/// which server caused it.
 #[derive(Debug, Default)]
 pub(super) struct Suspects {
-    /// True while there is a suspicion, so that other logins need no lock.
+    /// True while a password backend outage is suspected, so that logins at other times need not take the lock.
     is_active: AtomicBool,
     state: Mutex<SuspectsState>,
 }
 
 impl Suspicion {
     /// Returns true if the password may have failed for the first time in this outage. `good_until` is the time of its
-    /// first failure, if it was correct before; otherwise its level decides. A phone that has been failing since
-    /// yesterday is not covered. Nor is a failure that was withdrawn twice, so a flapping backend cannot make a phone
-    /// lock its account.
+    /// first failure, if it was correct before; otherwise that time is estimated from how often its TTL has doubled. A
+    /// phone that has been failing since yesterday does not qualify. Nor does a failure that two recoveries from an
+    /// outage have cleared, so a flapping backend cannot make a phone lock its account.
     pub(super) fn covers(&self, failure: &FailureFact, good_until: Option<Tick>, ttls: &Ttls, now: Tick) -> bool {
         let attempts = ttls.attempts_within(failure.level, failure.stamp.at(), Some(now.since(self.since)), now);
         good_until >= Some(self.first_failures_since) || attempts >= u32::from(failure.level.max(1))
@@ -60,8 +65,9 @@ impl Suspicion {
         now >= self.next_try
     }
 
-    /// Records an extra try. With pauses that grow by a quarter each time, twenty users provide enough tries for a
-    /// whole TTL, and the wait after the repair stays short compared with the outage.
+    /// Records an extra try: a cached failed password was forwarded to test whether the outage is over. With pauses
+    /// that grow by a quarter each time, twenty users provide enough tries for a whole TTL, and the wait after the
+    /// repair stays short compared with the outage.
     fn note_try(&mut self, at: Tick, ttls: &Ttls) {
         self.next_try = self.next_try.max(at.after(ttls.first_ttl.max(at.since(self.began) / 4)));
     }
@@ -85,7 +91,7 @@ impl Suspects {
         self.change(now, |state| state.suspicion)
     }
 
-    /// Notes that a suspect server has caused a failure that lasts until `expires`.
+    /// Notes that a server with a suspected outage has rejected a password, which is cached until `expires`.
     pub(super) fn note_failure(&self, was_last_good: bool, expires: Tick, ttls: &Ttls, now: Tick) {
         let since = Tick(now.0.saturating_sub(Tick(0).after(ttls.ttl).0));
         let next_try = now.after(ttls.first_ttl);
@@ -95,8 +101,8 @@ impl Suspects {
                 Suspicion { since, first_failures_since, until: now, began: now, last_good_refused: now, next_try };
             let suspicion = state.suspicion.get_or_insert(new);
             if was_last_good {
-                // Three phones can keep a quiet server suspect for days. A real outage must not inherit the long pauses
-                // that their extra tries have reached by then.
+                // Three phones with old passwords can make a quiet server look like it has an outage for days, and the
+                // pauses between test binds keep growing meanwhile. A real outage must not inherit those long pauses.
                 if now.since(suspicion.last_good_refused) >= ttls.ttl {
                     (suspicion.began, suspicion.next_try) = (now, next_try);
                 }
@@ -106,12 +112,13 @@ impl Suspects {
         });
     }
 
-    /// Notes an extra try that another member has granted.
+    /// Notes that another member has granted an extra try: it let a cached failed password through to test whether the
+    /// outage is over.
     pub(super) fn note_try(&self, at: Tick, ttls: &Ttls, now: Tick) {
         self.change(now, |state| state.suspicion.iter_mut().for_each(|suspicion| suspicion.note_try(at, ttls)));
     }
 
-    /// Ends the suspicion, because a suspected password was right at this time.
+    /// Ends the suspected outage, because a password that had failed during it was accepted at the time `at`.
     pub(super) fn recover(&self, at: Tick, now: Tick) {
         self.change(now, |state| {
             if let Some(suspicion) = state.suspicion.take() {
@@ -124,7 +131,8 @@ impl Suspects {
         self.change(now, |state| state.recovery.take())
     }
 
-    /// Returns true if an extra try is due, which the caller must then make.
+    /// Returns true if it is time to forward a cached failed password to test whether the outage is over. The caller
+    /// must then forward it.
     pub(super) fn take_try(&self, ttls: &Ttls, now: Tick) -> bool {
         self.change(now, |state| {
             let due = state.suspicion.as_mut().filter(|suspicion| suspicion.is_try_due(now));

@@ -1,5 +1,6 @@
-//! A Merkle tree over all facts of a node, for anti-entropy. Two nodes compare their trees to find the facts that only
-//! one of them has, without exchanging everything.
+//! A Merkle tree over all facts of a cluster member (its cached failures and other replicated records), for
+//! anti-entropy. Two members compare their trees to find the facts that only one of them has, without exchanging
+//! everything.
 
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ use crate::time::Tick;
 const BRANCHES: usize = 256;
 const LEAVES: usize = BRANCHES * 256;
 
-/// Failures that expire this soon are left out. They may have expired already on the peer, because the network delay is
-/// subtracted from the TTL of its copy.
+/// Failures that expire this soon are left out of the comparison with a peer. They may have expired already on the
+/// peer, because the network delay is subtracted from the TTL of its copy.
 const ENDS_SOON: Duration = Duration::from_secs(5);
-/// Facts about a name are left out this long before they are forgotten, because a sweep may already have freed them on
-/// the peer.
+/// Records about a name are left out of the comparison with a peer this long before they expire, because the peer's
+/// periodic cleanup may already have freed them.
 const FORGOTTEN_SOON: Duration = Duration::from_secs(10);
 
-/// The sums at one moment: 256 branches with 256 leaves each. All facts about a name are on one leaf.
+/// The sums of the records' fingerprints at one moment: 256 branches with 256 leaves each. All records about a name are
+/// on one leaf.
 ///
 /// Fingerprints are keyed hashes that were mixed. They are added and not xored, so that two equal differences do not
 /// cancel out.
@@ -59,10 +61,11 @@ impl Tree {
     }
 }
 
-/// The leaf for the last flush of everything.
+/// The leaf that holds the record of the last flush of the whole cache.
 pub(super) const FLUSH_LEAF: u16 = 0;
 
-/// Returns the leaf of a name. Its bits select neither the shard nor the slot in a table.
+/// Returns the leaf that holds a name's records. It uses bits of the name's hash that select neither the shard nor the
+/// slot in a table.
 pub(super) fn leaf_of(name: &NameKey) -> u16 {
     u16::from_be_bytes([name.0[4], name.0[5]])
 }
@@ -71,10 +74,10 @@ pub(super) fn leaf_of_record(record_key: RecordKey) -> u16 {
     leaf_of(&NameKey(record_key.octets()))
 }
 
-/// Selects, for comparison, the facts that every node still has if it ever received them.
+/// Selects the records to compare with a peer: those that every member still has if it ever received them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Selection {
-    /// Facts from later attempts may still be on their way to the peer.
+    /// Records of attempts after this time are not compared, because they may still be on their way to the peer.
     pub(super) cut: Tick,
     pub(super) now: Tick,
     pub(super) max_ttl: Duration,
@@ -117,8 +120,9 @@ pub(super) fn of_name(facts: &NameFacts) -> u64 {
     fold(mix, LAST)
 }
 
-/// Returns the fingerprint of an event. Its kind, subject and time identify it. A failure's fingerprint also includes
-/// the server that has shown it, because that may be added later and must reach the peers too.
+/// Returns the fingerprint of an account event. Its kind, subject and time identify it. A failure's fingerprint also
+/// includes the server whose account state showed the failure, because that may be added later and must reach the peers
+/// too.
 pub(super) fn of_event(AccountFact { record_key, event }: &AccountFact) -> u64 {
     let (kind, subject) = match event.kind {
         EventKind::LoggedInAs(name) => (1, name.table_hash()),
@@ -184,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn similar_facts_have_distinct_fingerprints_and_distinct_fingerprint_differences() {
+    fn similar_records_have_distinct_fingerprints_and_distinct_fingerprint_differences() {
         // Consecutive numbers in place of hashes are the worst possible input.
         let (mut seen, mut steps, mut bits) = (HashSet::new(), HashSet::new(), [0_u32; 64]);
         let mut before = 0;
@@ -203,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fact_about_a_name_changes_its_fingerprint() {
+    fn every_field_recorded_about_a_name_changes_its_fingerprint() {
         let facts = NameFacts::nothing(NameKey(bytes(1)));
         let mut seen = HashSet::from([of_name(&facts)]);
         let past = EventTime::at(Tick(5));

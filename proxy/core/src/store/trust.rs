@@ -1,8 +1,8 @@
 //! Decides whether an upstream's "wrong password" can be trusted.
 //!
 //! A directory may let another service check passwords (slapd with `{SASL}` and saslauthd). While that service is down,
-//! the directory rejects everyone with the same bare 49. The answer alone does not show this, but the rejected names
-//! do.
+//! the directory rejects everyone with the same result 49 (invalidCredentials) and no details. The answer alone does
+//! not show this, but the rejected names do.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -22,7 +22,8 @@ const MAX_RECENT_RESULTS: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TrustChange {
-    /// From now on, the upstream's failures are suspected, see [`super::extra_tries`].
+    /// From now on, the upstream's rejections are suspected to be caused by an outage of its password backend, see
+    /// [`super::extra_tries`].
     Suspect,
     /// The upstream accepts passwords again.
     Trusted,
@@ -43,15 +44,18 @@ struct RecentResult {
 ///   every login with a password that the directory stores itself.
 /// * A name counts once for each known-good password. An old device that keeps failing after the user changed the
 ///   password can neither cause nor prolong the suspect status.
-/// * A password that [ends with a code](ends_with_code) does not count, because it is right only once.
+/// * A password that [ends with a code](ends_with_code) (a one-time code) does not count as a sign of an outage,
+///   because it is correct only once.
 /// * On a day on which many passwords change, most people still log in and outnumber the rejected ones. Expired
 ///   passwords do not count, because directories report them as expired.
 /// * A small site has few logins that could outnumber the rejected names, and sees no more than three names in a
 ///   minute. Three people might change their passwords in the same minute, and none of them log in with the new one.
-///   That costs each of their old devices one extra try.
+///   The server then becomes suspect by mistake, and each of their old devices causes one more failure in the
+///   directory.
 ///
-/// The suspect status has no time limit, so that the failures of an outage at night are still suspected in the morning.
-/// It ends when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected names are left.
+/// The suspect status has no time limit, so that the failures of an outage at night are still attributed to the outage
+/// in the morning. It ends when the accepted names outnumber the rejected ones, or fewer than [`OUTAGE_NAMES`] rejected
+/// names are left.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trust {
     suspect: bool,
@@ -172,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn three_rejected_names_at_a_small_site_make_the_server_suspect() {
+    fn three_rejected_names_at_a_small_site_make_the_server_suspected_of_an_outage() {
         // Eight people whose devices log in every few minutes, and two services whose binds always succeed.
         let mut trust = Trust::default();
         let logins = (0..8).map(|who| (who * 20, who as u32, false));
@@ -194,13 +198,13 @@ mod tests {
     }
 
     #[test]
-    fn rejections_far_apart_do_not_make_the_server_suspect() {
+    fn rejections_far_apart_do_not_make_the_server_suspected_of_an_outage() {
         let mut trust = Trust::default();
         assert_eq!(suspected_at(&mut trust, (0..100).map(|who| (who * 31, who as u32, true))), None);
     }
 
     #[test]
-    fn a_name_counts_once_however_often_it_is_refused() {
+    fn a_name_counts_once_toward_an_outage_however_often_it_is_rejected() {
         let mut trust = Trust::default();
         assert_eq!(suspected_at(&mut trust, (0..100).map(|at| (at, (at % 2) as u32, true))), None);
     }

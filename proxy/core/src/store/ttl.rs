@@ -8,11 +8,12 @@ use crate::time::Tick;
 /// The configured TTLs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ttls {
-    /// TTL at level 1.
+    /// The TTL of an ordinary first failure (escalation level 1). Each further level doubles it.
     pub(super) ttl: Duration,
-    /// Upper limit of the TTL. An expired entry keeps its level for the same time.
+    /// Upper limit of the TTL. An expired entry keeps its escalation level, which determines its next TTL, for the same
+    /// time.
     pub(super) max_ttl: Duration,
-    /// TTL at level 0, for a failure that may soon be outdated.
+    /// The short TTL (escalation level 0) for a failure that may soon be outdated.
     pub(super) first_ttl: Duration,
     pub(super) servers: Servers,
 }
@@ -32,8 +33,8 @@ impl Ttls {
         TtlRange { first_ttl: self.first_ttl, ttl: self.ttl, max_ttl: self.max_ttl }.of_level(u32::from(level))
     }
 
-    /// Returns how many attempts with a password failed within `window` (`None`: ever). `level` is that of its failure,
-    /// and `last` the start of the latest attempt.
+    /// Returns how many attempts with a password failed within `window` (`None`: ever). `level` is the escalation level
+    /// of its cached failure, which determines the TTL. `last` is the start of the latest attempt.
     pub(super) fn attempts_within(&self, level: u8, last: Tick, window: Option<Duration>, now: Tick) -> u32 {
         let counts = |at: Tick| window.is_none_or(|window| now <= at.after(window));
         let mut at = last;
@@ -43,7 +44,8 @@ impl Ttls {
                 break;
             }
             attempts += 1;
-            // The previous attempt was made at least the previous level's TTL earlier.
+            // The previous attempt was earlier by at least the TTL of the previous escalation level, because the cache
+            // rejected the password for that long.
             at = Tick(at.0.saturating_sub(Tick(0).after(self.of_level(level - 1)).0));
         }
         attempts

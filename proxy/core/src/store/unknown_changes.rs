@@ -2,7 +2,7 @@
 //!
 //! Alice sets a new password through the proxy, and the connection breaks before the answer. The directory may carry
 //! the change out at any moment. If she tries the new password just before that, it would be cached as known-bad for a
-//! whole TTL. So for a while, its failures are ended early.
+//! whole TTL. So for a while, cached failures of the new password expire early.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use super::key::{Credential, NameKey, PasswordDigest};
 use crate::time::Tick;
 
 const FOLLOW_TIME: Duration = Duration::from_secs(300);
-/// There is a limit because any client can begin such an attempt and disconnect.
+/// The maximum number of tracked password changes. There is a limit because any client can begin a change and
+/// disconnect.
 const MAX_CHANGES: usize = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +37,7 @@ impl UnknownChange {
         Self { name, password: None }
     }
 
-    /// Ends the failures that may be of the new password, if they are at least `age` old.
+    /// Clears the cached failures whose password may be the new one, if they are at least `age` old.
     #[must_use = "effects must be published"]
     fn withdraw<W>(&self, cache: &BindCache<W>, age: Duration, now: Tick) -> Vec<StoreEffect> {
         let mut failures = cache.shards.lock(&self.name).entries.live_facts(&self.name, now);
@@ -44,7 +45,7 @@ impl UnknownChange {
         failures.into_iter().filter_map(|failure| cache.withdraw(failure, now)).collect()
     }
 
-    /// Returns true if this failure may be of the new password.
+    /// Returns true if the password of this cached failure may be the new password.
     ///
     /// If the request does not reveal the new password, every password that has failed once gets one more attempt,
     /// except a former password. With more attempts, the old passwords on Alice's devices would lock her account.
@@ -68,8 +69,8 @@ impl UnknownChanges {
         change.withdraw(cache, Duration::ZERO, now)
     }
 
-    /// Ends the failures of the new passwords within `firstTTLSeconds`, at whichever member they were learned. `interval`
-    /// is the time until the next call.
+    /// Clears the cached failures of the new passwords within `firstTTLSeconds`, whichever member cached them.
+    /// `interval` is the time until the next call.
     #[must_use = "effects must be published"]
     pub fn sweep<W>(&mut self, cache: &BindCache<W>, interval: Duration, now: Tick) -> Vec<StoreEffect> {
         self.0.retain(|(_, since)| now.since(*since) < FOLLOW_TIME);

@@ -29,7 +29,7 @@ const SASL_BIND_IN_PROGRESS: u32 = 14;
 /// Maximum length in bytes of an answer that peers exchange. Longer answers are never recorded.
 pub const MAX_OCTETS: usize = 4096;
 
-/// The reason why bytes from a peer are not a valid verdict.
+/// The reason why bytes from a peer are not a valid stored bind answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VerdictError {
     #[error("the verdict is longer than {MAX_OCTETS} bytes")]
@@ -38,7 +38,7 @@ pub enum VerdictError {
     Element(#[from] ElementError),
     #[error("the verdict does not reject the bind")]
     NoRefusal,
-    /// An LDAPResult whose bytes differ from the form in which verdicts are stored.
+    /// An LDAPResult whose bytes differ from the form in which the cache stores bind answers.
     #[error("the verdict is not in its canonical form")]
     NotCanonical,
 }
@@ -111,8 +111,8 @@ impl Verdict {
     }
 
     /// Returns this rejection, marked as coming from a server that may lack the account. Like any cached rejection, it
-    /// keeps the password from reaching the directory, but no client is told that its password is incorrect. The mark
-    /// is an LDAP control, so it reaches the other members and the state file.
+    /// keeps the password from reaching the directory, but no client is told that its password is incorrect. This
+    /// information is stored as an LDAP control, so it reaches the other members and the state file.
     #[must_use]
     pub fn unconfirmed(&self) -> Self {
         let (before, after) = self.bytes.split_at(self.controls_end as usize);
@@ -125,7 +125,8 @@ impl Verdict {
         self.bytes[self.operation_end as usize..self.controls_end as usize].ends_with(UNCONFIRMED)
     }
 
-    /// Returns the answer without the name in it, if it is known to have one. [`Self::write_response_to`] puts a name back.
+    /// Returns the answer without the bind name in its diagnosticMessage, if it is known to contain one.
+    /// [`Self::write_response_to`] puts a name back.
     pub(super) fn without_name(&self) -> Option<Self> {
         let kept =
             [APACHE_DS_BEFORE_NAME, APACHE_DS_REFUSAL].into_iter().find(|it| self.diagnostic().starts_with(it))?;
@@ -341,7 +342,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// Returns the verdict from a BindResponse with these encoded response controls.
+    /// Returns the stored form of a BindResponse with these encoded response controls.
     pub(crate) fn verdict_with(code: u8, diagnostic: &[u8], controls: &[Vec<u8>]) -> Verdict {
         let mut body = vec![0x0A, 1, code, 4, 0];
         element::put_header(&mut body, element::OCTET_STRING, diagnostic.len());
@@ -404,7 +405,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_verdict_from_a_peer_is_read_back_unchanged_or_rejected() {
+    fn a_bind_answer_from_a_peer_is_decoded_unchanged_or_rejected() {
         let (policy, other) = (control(oid::PASSWORD_POLICY, &[0x30, 3, 0x81, 1, 1]), control(b"1.2.3", b"x"));
         let netscape = control(NETSCAPE_PASSWORD_EXPIRED, b"0");
         for controls in
@@ -456,7 +457,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_unconfirmed_rejection_stays_marked_when_sent_to_other_members() {
+    fn a_rejection_from_a_server_that_may_lack_the_account_keeps_that_flag_when_sent_to_peers() {
         let plain = Verdict::invalid_credentials();
         let received = Verdict::from_octets(plain.unconfirmed().octets()).unwrap();
         assert_eq!([plain.is_unconfirmed(), received.is_unconfirmed()], [false, true]);

@@ -1,7 +1,8 @@
-//! Reduces saved facts to those that may be written to a disk.
+//! Reduces the cache's saved state to the records that may be written to a disk.
 //!
 //! A backup usually has the hashing key too, and the hashes are fast. So the disk gets no hash of a password that is
-//! correct, or that is one typo away from it. It keeps the failures that a device repeats, counts, blocks, and flushes.
+//! correct, or that is one typo away from it. The disk does get the failures that a device repeats, as well as counts,
+//! blocks of sources, and flushes.
 
 use super::cache::BindCache;
 use super::fact::{Fact, FailureFact, NameFacts};
@@ -13,7 +14,7 @@ use super::ttl::EventTime;
 use crate::account::decide;
 
 impl<W> BindCache<W> {
-    /// Returns the part of these facts that `cache.stateFile` may contain.
+    /// Returns those records of `part` that `cache.stateFile` may contain.
     pub fn without_secrets(&self, part: Saved) -> Saved {
         let mut serial = 0_u16;
         let reduce = |fact| match fact {
@@ -38,7 +39,8 @@ impl<W> BindCache<W> {
     fn is_old_password_of_device(&self, failure: &FailureFact) -> bool {
         let FailureFact { name, digest, stamp, .. } = failure;
         let shard = self.shards.lock(name);
-        // A failure that was ended may be that of a new password which the user tried too early.
+        // A failure that has been invalidated is not saved: its password may be a new one that the user tried too
+        // early.
         let is_repeated = shard.entries.is_repeated(name, digest)
             && shard.names.status_of(name, digest, stamp.at()) == FailureStatus::Valid;
         let is_last_login =
@@ -66,7 +68,7 @@ impl<W> BindCache<W> {
         let record = self.record(record_key);
         let is_before_login = record.last_success() > Some(event.at);
         match event.kind {
-            // A login resets the guess count. If the saved facts omitted the login entirely, the earlier guesses would
+            // A login resets the guess count. If the saved state omitted the login entirely, the earlier guesses would
             // count again.
             EventKind::Succeeded { .. } => record.guess_counts().next().map(|_| EventKind::CounterReset),
             EventKind::Throttled { .. } => None,
@@ -75,7 +77,8 @@ impl<W> BindCache<W> {
                 let presented = PresentedPassword { password: blank, ..failed.presented };
                 Some(EventKind::Failed(FailedAttempt { presented, ..failed }))
             }
-            // Use the lowest tag, so that the original event takes precedence over this copy in a merge.
+            // This copy replaces the password's hash with zero. That is the lowest value, so the original event takes
+            // precedence over the copy in a merge.
             EventKind::Guesses(count) => {
                 Some(EventKind::Guesses(GuessCount { last_password: PasswordTag(0), ..count }))
             }
@@ -93,9 +96,11 @@ impl<W> BindCache<W> {
     }
 }
 
-/// Returns the facts that void failures, which may still be in the file of a member that is down.
+/// Returns a name's purges: the records that invalidate its earlier failures. Those failures may still be in the state
+/// file of a member that is down.
 fn purges_of(facts: &NameFacts) -> Option<NameFacts> {
-    // The exempted password is not saved, so the saved purge must end before the attempt that it exempts.
+    // This record invalidates the failures of all passwords but one. That password is not saved, so the saved record
+    // must cover only the time before its attempt.
     let others_purged = match facts.others_purged.tick() {
         Some(at) if facts.others_except != PasswordDigest::NONE => EventTime::before(at),
         Some(_) | None => facts.others_purged,
@@ -103,7 +108,8 @@ fn purges_of(facts: &NameFacts) -> Option<NameFacts> {
     let nothing = NameFacts::nothing(facts.name);
     let purges = match facts.flushed_at() {
         Some(_) => NameFacts { purged: facts.purged, ..nothing },
-        // On its own, a purge that replaces displaced facts would be mistaken for a flush.
+        // The store also sets `purged` when it has no room for a name's records. Saved on its own, that field would be
+        // mistaken for a flush.
         None => NameFacts { others_purged: others_purged.max(facts.purged), ..nothing },
     };
     (purges != nothing).then_some(purges)

@@ -29,7 +29,7 @@ fn the_store_never_exceeds_its_capacity() {
 }
 
 #[test]
-fn random_names_do_not_evict_entries_with_hits() {
+fn random_names_do_not_evict_entries_with_cache_hits() {
     let mut world = World::with_capacity(4096);
     world.fail("cn=alice", "stale");
     for number in 0..40_000_u32 {
@@ -47,7 +47,7 @@ fn a_source_over_its_quota_has_its_own_entries_evicted() {
     for number in 0..1000 {
         fail_from(&mut world, &format!("cn=user{number}"), "p", host(number));
     }
-    // None of these entries has had a hit yet. Now one host tries 20,000 names.
+    // None of these entries has had a cache hit yet. Now one host tries 20,000 names.
     for number in 0..20_000 {
         fail_from(&mut world, &format!("cn=spray{number}"), "p", host(99_999));
     }
@@ -58,7 +58,7 @@ fn a_source_over_its_quota_has_its_own_entries_evicted() {
 }
 
 #[test]
-fn a_name_has_at_most_sixteen_entries_and_keeps_those_with_hits() {
+fn a_name_has_at_most_sixteen_entries_and_keeps_those_with_cache_hits() {
     let mut world = World::new();
     world.fail("cn=a", "phone");
     assert_eq!(world.fail("cn=a", "phone"), AnsweredBy::Cache);
@@ -69,7 +69,7 @@ fn a_name_has_at_most_sixteen_entries_and_keeps_those_with_hits() {
     assert_eq!(world.cache.explain(NameQuery::Name(b"cn=a"), world.now).unwrap().entries.len(), 16);
     assert_eq!(world.fail("cn=a", "phone"), AnsweredBy::Cache);
     assert_eq!(world.fail("cn=a", "guess99"), AnsweredBy::Cache);
-    // All have had hits, so the one whose last hit is the oldest is evicted.
+    // All entries have had cache hits, so the one whose last hit is the oldest is evicted.
     for number in 85..99 {
         world.pass(1);
         assert_eq!(world.fail("cn=a", &format!("guess{number}")), AnsweredBy::Cache);
@@ -79,7 +79,7 @@ fn a_name_has_at_most_sixteen_entries_and_keeps_those_with_hits() {
 }
 
 #[test]
-fn name_facts_are_bounded_and_still_invalidate_failures_after_eviction() {
+fn name_records_are_bounded_and_an_evicted_password_change_still_invalidates_earlier_attempts() {
     let mut world = World::with_capacity(64);
     let late = world.lead("cn=a", "p");
     world.tick();
@@ -105,7 +105,7 @@ fn known_good_passwords_do_not_evict_cached_failures() {
 }
 
 #[test]
-fn sweeping_each_second_empties_the_store_soon_after_the_ttls_end() {
+fn cleanup_each_second_empties_the_store_soon_after_the_ttls_end() {
     let mut world = World::with_capacity(100_000);
     for number in 0..50_000_u32 {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));
@@ -128,7 +128,7 @@ fn sweeping_each_second_empties_the_store_soon_after_the_ttls_end() {
 }
 
 #[test]
-fn sweeping_shrinks_the_store_to_a_lowered_limit() {
+fn periodic_cleanup_shrinks_the_store_to_a_lowered_limit() {
     let mut world = World::with_capacity(10_000);
     for number in 0..5000_u32 {
         fail_from(&mut world, &format!("cn={number}"), "p", host(number));
@@ -162,7 +162,7 @@ fn a_store_without_capacity_still_coalesces_identical_attempts() {
 }
 
 #[test]
-fn excess_answers_are_cached_without_text_and_oversized_answers_are_not_cached() {
+fn too_many_distinct_answers_are_cached_without_text_and_oversized_answers_are_not_cached() {
     let policy = bindproxy_core::store::StorePolicy {
         rules: bindproxy_core::store::VerdictRules::new(&bindproxy_config::Verdicts {
             preset: bindproxy_config::VerdictPreset::Auto,

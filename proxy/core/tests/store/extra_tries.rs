@@ -1,4 +1,5 @@
-//! Old passwords and an outage of the password backend look the same. A few extra tries tell them apart.
+//! Old passwords and an outage of the password backend look the same. The proxy tells them apart with a few extra
+//! tries, in which it forwards a cached failed password again.
 
 use bindproxy_core::store::{Decision, LdapVersion, Role, StoreEffect};
 
@@ -66,7 +67,7 @@ impl Site {
         (0..seconds / 10).for_each(|_| _ = self.round(|_| false));
     }
 
-    /// Replaces each member in turn by a new process that has all of its facts.
+    /// Replaces each member in turn by a new process that has all of its cached state.
     fn restart(&mut self) {
         for member in &mut self.members {
             let now = member.now;
@@ -99,8 +100,8 @@ fn a_phone_that_retries_late_gets_at_most_one_attempt_more_than_its_ttls_allow()
     let mut site = Site::new(1, 3);
     site.round(|_| false);
     site.pass(TTL as usize - 30);
-    // The phone's second attempt is late, so its extra try comes no earlier than its TTLs would have allowed a third
-    // attempt.
+    // The phone's second attempt is late, so the bind that is forwarded to test for an outage comes no earlier than its
+    // TTLs would have allowed a third attempt.
     site.refuse_all_for(TTL as usize);
     assert_eq!(
         site.failures.iter().max(),
@@ -111,7 +112,7 @@ fn a_phone_that_retries_late_gets_at_most_one_attempt_more_than_its_ttls_allow()
 }
 
 #[test]
-fn three_members_grant_no_more_extra_tries_than_one() {
+fn three_members_forward_no_more_cached_passwords_to_test_for_an_outage_than_one() {
     let extra_tries = [1, 3].map(|members| {
         let mut site = Site::new(members, 200);
         site.refuse_all_for(600);
@@ -150,7 +151,7 @@ fn a_very_small_site_recovers_from_a_long_outage_when_the_first_ttl_ends() {
 }
 
 #[test]
-fn a_recovery_ends_failures_of_unknown_passwords_but_not_failures_from_before_the_outage() {
+fn the_end_of_an_outage_clears_failures_of_unknown_passwords_but_not_failures_from_before_it() {
     let mut site = Site::new(1, 20);
     for _ in 0..2 {
         site.log_in(0, "old", false);
@@ -175,7 +176,7 @@ fn a_flapping_backend_gives_a_phone_only_one_additional_attempt_in_total() {
 }
 
 #[test]
-fn extra_tries_in_a_new_outage_do_not_inherit_the_backoff_of_an_earlier_suspected_outage() {
+fn test_binds_in_a_new_outage_do_not_inherit_the_backoff_of_an_earlier_suspected_outage() {
     let mut site = Site::new(1, 23);
     for _ in 0..360 {
         (0..3).for_each(|phone| _ = site.log_in(phone, "right", false));
@@ -186,7 +187,7 @@ fn extra_tries_in_a_new_outage_do_not_inherit_the_backoff_of_an_earlier_suspecte
 }
 
 #[test]
-fn a_restart_after_the_repair_does_not_prolong_an_outage() {
+fn a_proxy_restart_after_the_backend_is_repaired_does_not_prolong_an_outage() {
     for members in [1, 3] {
         for outage in [20, 60, 180] {
             let mut site = Site::new(members, 30);
@@ -212,7 +213,7 @@ fn restarts_do_not_let_a_phone_cause_more_than_three_failures() {
 }
 
 #[test]
-fn restarts_after_a_recovery_give_old_passwords_no_further_try() {
+fn restarts_after_an_outage_has_ended_give_old_passwords_no_further_attempt() {
     let mut site = Site::new(1, 30);
     let is_accepted = |person| person >= 6;
     site.refuse_all_for(30);

@@ -5,7 +5,7 @@ use bindproxy_core::store::{Conclusion, Decision, LdapVersion, Lease, NameQuery,
 use super::world::{AnsweredBy, LOCKED, MUST_CHANGE, WRONG, World, host, released};
 
 #[test]
-fn an_answer_about_the_password_or_the_account_goes_to_all_waiters() {
+fn an_answer_about_the_password_or_the_account_goes_to_all_waiting_binds() {
     for (code, text, class) in [
         (49, WRONG, VerdictClass::WrongPassword),
         (49, MUST_CHANGE, VerdictClass::PasswordWasRight),
@@ -33,7 +33,7 @@ fn an_answer_about_the_password_or_the_account_goes_to_all_waiters() {
 
 /// A "busy" answer applies to one client, and says nothing about the next.
 #[test]
-fn an_answer_unrelated_to_the_password_releases_only_the_next_waiter() {
+fn an_answer_unrelated_to_the_password_releases_only_the_next_waiting_bind() {
     for (code, text) in [(51, ""), (53, "no"), (2, "historical protocol version requested, use LDAPv3 instead")] {
         let mut world = World::new();
         let mut lease = world.lead("cn=a", "p");
@@ -57,7 +57,7 @@ fn an_answer_unrelated_to_the_password_releases_only_the_next_waiter() {
 
 /// Binds that wait at another member must get the same outcome as those that wait at this one.
 #[test]
-fn a_conclusion_from_a_peer_releases_waiters_like_a_local_answer() {
+fn an_outcome_reported_by_a_peer_releases_waiting_binds_like_a_local_answer() {
     for (code, text) in [(0, ""), (49, WRONG), (49, MUST_CHANGE), (49, LOCKED), (51, "")] {
         let mut world = World::new();
         let released_by = |world: &mut World, settle: &dyn Fn(&mut World, Lease) -> Settled<u64>| {
@@ -89,7 +89,7 @@ fn ldapv2_and_ldapv3_binds_do_not_wait_for_each_other() {
 }
 
 #[test]
-fn after_a_success_each_waiter_sends_its_own_bind() {
+fn after_a_success_each_waiting_bind_is_forwarded_separately() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     for number in 2..4 {
@@ -105,7 +105,8 @@ fn after_a_success_each_waiter_sends_its_own_bind() {
     }
 }
 
-/// Returns a lease that no other bind can wait for, as the waiters of a successful bind get it.
+/// Returns a lease (permission to forward a bind) that no other bind can wait for. Binds that waited for a successful
+/// one get such a lease.
 fn released_login(world: &mut World) -> Lease {
     let first = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -115,7 +116,7 @@ fn released_login(world: &mut World) -> Lease {
 }
 
 #[test]
-fn any_success_of_a_password_releases_its_waiters_and_later_binds_wait_again() {
+fn any_success_of_a_password_releases_the_binds_waiting_for_it_and_later_binds_wait_again() {
     let mut world = World::new();
     let login = released_login(&mut world);
     let leader = world.lead("cn=a", "p");
@@ -134,7 +135,7 @@ fn any_success_of_a_password_releases_its_waiters_and_later_binds_wait_again() {
 }
 
 #[test]
-fn a_success_from_before_a_purge_does_not_release_later_binds() {
+fn a_success_from_before_a_password_change_does_not_release_later_waiting_binds() {
     for rotates_key in [false, true] {
         let mut world = World::new();
         if rotates_key {
@@ -151,7 +152,7 @@ fn a_success_from_before_a_purge_does_not_release_later_binds() {
 }
 
 #[test]
-fn after_a_fault_only_the_next_waiter_is_forwarded() {
+fn after_an_attempt_without_an_answer_only_the_next_waiting_bind_is_forwarded() {
     let mut world = World::new();
     let mut lease = world.lead("cn=a", "p");
     for number in 2..5 {
@@ -171,14 +172,14 @@ fn after_a_fault_only_the_next_waiter_is_forwarded() {
         assert_eq!((lease.source(), lease.sent_at()), (host(waiter as u32 + 1), now));
         assert_eq!(world.fail("cn=a", &format!("other {waiter}")), AnsweredBy::Upstream, "others are not concerned");
     }
-    // New binds also wait for the waiter that was promoted.
+    // New binds also wait for the waiting bind that was forwarded next.
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
     assert_eq!(released(world.answer(lease, 49, WRONG)).0.len(), 2);
     assert_eq!(world.fail("cn=a", "p"), AnsweredBy::Cache);
 }
 
 #[test]
-fn a_fault_without_waiters_leaves_nothing_behind() {
+fn an_attempt_without_an_answer_or_waiting_binds_leaves_nothing_in_the_store() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     assert!(world.fault(lease).released.is_empty());
@@ -188,7 +189,7 @@ fn a_fault_without_waiters_leaves_nothing_behind() {
 }
 
 #[test]
-fn after_a_purge_and_a_fault_the_waiters_join_the_newer_attempt() {
+fn binds_waiting_for_an_unanswered_attempt_from_before_a_password_change_join_the_newer_attempt() {
     let mut world = World::new();
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -201,7 +202,7 @@ fn after_a_purge_and_a_fault_the_waiters_join_the_newer_attempt() {
 }
 
 #[test]
-fn after_a_purge_and_a_fault_the_waiters_get_a_failure_that_was_cached_meanwhile() {
+fn binds_waiting_for_an_unanswered_attempt_get_a_failure_cached_since_a_password_change() {
     let mut world = World::new();
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -212,7 +213,7 @@ fn after_a_purge_and_a_fault_the_waiters_get_a_failure_that_was_cached_meanwhile
 }
 
 #[test]
-fn two_attempts_released_by_a_purge_count_as_one_failure() {
+fn overlapping_failed_attempts_from_before_and_after_a_password_change_count_as_one_failure() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     for _ in 0..2 {
@@ -233,7 +234,7 @@ fn two_attempts_released_by_a_purge_count_as_one_failure() {
 }
 
 #[test]
-fn a_lease_that_is_never_settled_does_not_block_identical_binds_forever() {
+fn an_attempt_whose_outcome_is_never_reported_does_not_block_identical_binds_forever() {
     let mut world = World::new();
     let lost = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -241,12 +242,12 @@ fn a_lease_that_is_never_settled_does_not_block_identical_binds_forever() {
     world.cache.sweep(world.now, 16);
     assert_eq!((world.cache.stats().leases_lost, world.cache.stats().waiting), (1, 0));
     assert!(matches!(world.decide("cn=a", "p"), Decision::Lead(_)));
-    // The lost lease is settled after all, which must not release anybody a second time.
+    // The outcome of the lost attempt is reported after all, which must not release any waiting bind a second time.
     assert!(world.answer(lost, 49, WRONG).released.is_empty());
 }
 
 #[test]
-fn only_a_password_that_has_just_succeeded_again_needs_no_lease() {
+fn only_a_password_that_has_just_succeeded_again_is_forwarded_without_asking_for_permission() {
     let mut world = World::new();
     let needs_no_lease = |world: &World, password: &str| {
         let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", password.as_bytes());

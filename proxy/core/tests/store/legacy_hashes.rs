@@ -1,10 +1,11 @@
-//! Names that the state files of the build a7f345f hold under another hash than all later ones.
+//! Names that state files written by the build a7f345f store under a different (legacy) hash than all later builds use.
 
 use bindproxy_core::store::{FlushScope, HashKey, Keys, LdapVersion, NameQuery, StorePolicy};
 
 use super::world::{AnsweredBy, World, policy};
 
-/// Without folding, a store hashes these as a7f345f hashes them with it.
+/// With name normalization disabled, a store gives these names the legacy hashes that the build a7f345f gave them with
+/// normalization enabled.
 const NAMES: [&str; 4] = ["cn=Özlem", "cn=Иван Петров", "cn=olga,ou=Éducation", "cn=ann  lee"];
 
 fn with_keys(current: u8, previous: Option<u8>, fold_names: bool) -> World {
@@ -32,7 +33,8 @@ fn is_last_good(world: &World, name: &str, password: &str) -> bool {
     world.cache.shards().is_last_good(&credential)
 }
 
-/// Returns `world` with what a7f345f has stored after a login with `right` and a failure of `next`.
+/// Returns `world` with the state that the old build a7f345f stored after a login with the password `right` and a
+/// failure of the password `next`.
 fn restored(mut world: World, name: &str) -> World {
     let mut stored = of_a7f345f();
     stored.succeed(name, "right");
@@ -59,7 +61,7 @@ fn stored_failures_and_good_passwords_are_found_even_during_a_key_rotation() {
 }
 
 #[test]
-fn new_facts_are_stored_only_under_the_current_hash() {
+fn new_records_are_stored_only_under_the_current_hash() {
     for name in NAMES {
         let mut world = World::new();
         world.succeed(name, "right");
@@ -72,7 +74,7 @@ fn new_facts_are_stored_only_under_the_current_hash() {
 }
 
 #[test]
-fn a_purge_ends_a_stored_failure_whether_or_not_it_was_copied() {
+fn a_flush_or_password_change_ends_a_legacy_failure_whether_or_not_it_was_copied_to_the_new_hash() {
     let purges: [fn(&mut World, &str); 3] = [
         |world, name| drop(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now)),
         |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),
@@ -92,7 +94,7 @@ fn a_purge_ends_a_stored_failure_whether_or_not_it_was_copied() {
 }
 
 #[test]
-fn a_change_under_another_spelling_ends_the_stored_failure_too() {
+fn a_password_change_under_another_spelling_of_the_name_ends_a_failure_under_the_legacy_hash() {
     let name = "cn=Özlem Ünal";
     let mut world = restored(World::new(), name);
     let _ = world.cache.password_changed("cn=özlem ünal".as_bytes(), world.now);

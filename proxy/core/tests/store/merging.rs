@@ -1,4 +1,5 @@
-//! Facts merge with the same result in any order, any number of times, and by any route.
+//! Facts (the records that members replicate) merge with the same result in any order, any number of times, and by any
+//! route.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -29,7 +30,8 @@ fn past(at: Option<u64>) -> EventTime {
     at.map_or(EventTime::NEVER, |at| EventTime::at(Tick(NOW.0 - SPAN + at)))
 }
 
-/// Returns a failure whose TTL and level follow from its stamp, because two copies of one attempt never differ in them.
+/// Returns a failure whose TTL and escalation level follow from its timestamp, because two copies of one attempt never
+/// differ in them.
 fn failure(name_of: u8, password: u8, at: u64, origin: u64) -> Fact {
     let ttl = match (at + origin) % 4 {
         0 => -60_000,
@@ -72,7 +74,8 @@ fn name_facts() -> impl Strategy<Value = Fact> {
             Fact::Name(NameFacts {
                 name: name(number),
                 successes,
-                // Generate purges less often than other facts, because a purge leaves nothing to compare.
+                // Generate purges, which invalidate all of a name's failures, less often than other records, because a
+                // purge leaves nothing to compare.
                 purged: past(purged.filter(|at| at % 3 == 0)),
                 last_good_ended: past(ended),
                 others_purged: past(others),
@@ -119,7 +122,8 @@ pub(super) fn everything(cache: &BindCache<u64>, limit: usize, now: Tick) -> Vec
     all
 }
 
-/// A failure as the tests compare it: name, digest, stamp, level, and the end of its TTL if it is live.
+/// A failure as the tests compare it: name, digest, timestamp, escalation level, and the end of its TTL if it is still
+/// in effect.
 type Shown = ([u8; 16], [u8; 16], u64, u8, Option<Tick>);
 
 fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
@@ -132,7 +136,7 @@ fn failures(cache: &BindCache<u64>, now: Tick) -> BTreeSet<Shown> {
     everything(cache, 7, now).into_iter().filter_map(failure).collect()
 }
 
-/// Returns whether `fact` voids a failure. This restates the rule independently of the store.
+/// Returns whether `fact` invalidates a failure. This restates the rule independently of the store.
 fn voids(fact: &Fact, name: &NameKey, password: &Digest, sent: Tick) -> bool {
     let reaches = |past: EventTime| past.tick().is_some_and(|tick| sent <= tick);
     match fact {
@@ -165,7 +169,7 @@ fn same(one: &BindCache<u64>, other: &BindCache<u64>, now: Tick) -> Result<(), T
 
 proptest! {
     #[test]
-    fn merging_facts_gives_the_same_store_in_any_order_and_with_duplicates((facts, shuffled) in facts_in_two_orders()) {
+    fn merging_replicated_records_gives_the_same_store_in_any_order_and_with_duplicates((facts, shuffled) in facts_in_two_orders()) {
         let cache = merged(&facts);
         same(&cache, &merged(&shuffled), NOW)?;
         for fact in &shuffled {
@@ -175,7 +179,7 @@ proptest! {
     }
 
     #[test]
-    fn a_voided_failure_is_never_live((facts, shuffled) in facts_in_two_orders()) {
+    fn an_invalidated_failure_is_never_in_effect((facts, shuffled) in facts_in_two_orders()) {
         let cache = empty();
         for fact in &shuffled {
             let _ = cache.merge(fact, NOW);
@@ -194,8 +198,8 @@ proptest! {
             } else if let Some(stored) = stored {
                 prop_assert!(stored.expires <= NOW);
             } else {
-                // The failure may be missing only if it was invalidated by a fact about the name, or by the purge that
-                // replaces facts for which a merge has no room.
+                // The failure may be missing only if it was invalidated. A record about the name can do that, and so
+                // can a merge that has no room for all such records and invalidates the name's failures instead.
                 let names = facts.iter().any(|fact| !matches!(fact, Fact::Failure(_)));
                 prop_assert!(names, "{:?} is lost", fact);
             }
@@ -203,7 +207,7 @@ proptest! {
     }
 
     #[test]
-    fn stores_that_exchange_all_facts_are_equal(
+    fn stores_that_exchange_all_their_records_are_equal(
         facts in prop::collection::vec((a_fact(), any::<bool>()), 1..24),
     ) {
         let part = |half| facts.iter().filter(|(_, to)| *to == half).map(|(fact, _)| fact.clone()).collect::<Vec<_>>();
@@ -216,7 +220,7 @@ proptest! {
     }
 
     #[test]
-    fn the_sender_of_a_voided_failure_gets_the_fact_that_voids_it(
+    fn a_member_that_sends_an_invalidated_failure_gets_back_the_record_that_invalidates_it(
         known in prop::collection::vec(a_fact(), 1..16), fact in a_fact(),
     ) {
         let cache = merged(&known);
@@ -253,7 +257,7 @@ enum Step {
     Changed {
         at: usize,
     },
-    /// Delivers any one of the facts in transit, so that facts can be reordered.
+    /// Delivers any one of the gossiped records in transit, so that records can be reordered.
     Deliver {
         which: usize,
         again: bool,
@@ -276,11 +280,11 @@ fn a_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Two members with one name, and a network that delivers late, twice and in any order.
+/// Two members that receive binds for a single name, and a network that delivers late, twice and in any order.
 struct Pair {
     caches: [BindCache<u64>; 2],
     now: Tick,
-    /// The facts that each member has received or created.
+    /// The replicated records that each member has received or created.
     known: [Vec<Fact>; 2],
     on_the_way: Vec<(usize, Fact)>,
     in_flight: Vec<(usize, Lease)>,
@@ -343,7 +347,7 @@ impl Pair {
         }
     }
 
-    /// Gossips the facts of these effects, as the node does.
+    /// Gossips the records that these effects contain, as a cluster member does.
     fn tell(&mut self, at: usize, effects: &[bindproxy_core::store::StoreEffect]) {
         for effect in effects {
             let fact = match effect {
@@ -370,7 +374,7 @@ impl Pair {
         }
     }
 
-    /// Checks that no client is refused with a failure that a fact known to this member voids.
+    /// Checks that no client is rejected because of a cached failure that this member knows to be invalidated.
     fn check_answer(&self, at: usize, credential: &Credential) -> Result<(), TestCaseError> {
         let Credential { name, digest, previous: _, legacy: _ } = credential;
         let Some(fact) = self.caches[at].failure(name, digest, self.now) else {
@@ -383,7 +387,7 @@ impl Pair {
     }
 }
 
-/// Returns all facts that anti-entropy compares, sorted.
+/// Returns all records that anti-entropy compares, sorted.
 fn all_on_leaves(cache: &BindCache<u64>, now: Tick) -> Vec<(u16, u64, Fact)> {
     let leaves: Vec<u16> = (0..=u16::MAX).collect();
     let mut all = cache.on_leaves(&leaves, now, now);
@@ -417,14 +421,14 @@ proptest! {
     }
 }
 
-/// Each case walks the whole tree.
+/// These tests are slow, because each generated case walks the whole Merkle tree.
 mod slow {
     use super::*;
 
     proptest! {
         #[test]
         #[ignore = "make test-slow"]
-        fn the_facts_listed_for_a_leaf_add_up_to_its_sum_in_the_tree(
+        fn the_fingerprints_of_a_leafs_records_add_up_to_its_sum_in_the_merkle_tree(
             facts in prop::collection::vec(a_fact(), 1..24), cut in 0..SPAN, leaf in 0..3_u8,
         ) {
             let cache = merged(&facts);
@@ -435,7 +439,7 @@ mod slow {
             for (leaf, fingerprint, fact) in cache.on_leaves(&all, cut, NOW) {
                 let sum = sums.entry(leaf).or_default();
                 *sum = sum.wrapping_add(fingerprint);
-                // A cache that holds only this fact has the same leaf sum.
+                // A cache that holds only this record has the same sum at this leaf of the Merkle tree.
                 prop_assert_eq!(merged(std::slice::from_ref(&fact)).tree(cut, NOW).leaf(leaf), fingerprint);
             }
             for leaf in all {

@@ -24,7 +24,7 @@ enum Step {
         name: usize,
         password: usize,
     },
-    /// Settles one of the attempts in flight.
+    /// Reports the outcome of one of the attempts in flight.
     Settle {
         which: usize,
         answer: Answer,
@@ -80,7 +80,7 @@ type Pair = (usize, usize);
 struct ModelEntry {
     until: u64,
     level: u32,
-    /// When its attempt began.
+    /// The time at which the attempt behind this cached failure began.
     sent: u64,
 }
 
@@ -136,7 +136,8 @@ impl Model {
                 if let Some((at, except)) = last
                     && except != password
                 {
-                    // The store keeps only one exempt password, so purge the whole name.
+                    // When the store invalidates a name's failures, it can exempt only one password. This would be a
+                    // second one, so invalidate all of them.
                     self.purge_until(name, at);
                 }
                 self.others_purged.insert(name, (sent, password));
@@ -158,7 +159,8 @@ impl Model {
     fn succeeded(&mut self, pair: Pair, sent: u64, now: u64) {
         let (name, password) = pair;
         let right = self.succeeded.get(&name).and_then(|all| all.iter().find(|(other, _)| *other == password));
-        // A purge of the other passwords does not void a password that was right in the same tick.
+        // Invalidating the failures of a name's other passwords does not invalidate a password's success from the same
+        // tick.
         let purged = match right {
             Some(&(_, at)) if sent <= at => self.purged.get(&name).is_some_and(|&at| sent <= at),
             _ => self.purged_since(pair, sent),
@@ -191,7 +193,7 @@ impl Model {
         self.succeeded.insert(name, all);
     }
 
-    /// The facts about a name expire too, unless it has a known-good password.
+    /// The records about a name expire, unless it has a known-good password.
     fn sweep(&mut self, now: u64) {
         for name in 0..2 {
             let succeeded = self.succeeded.get(&name).and_then(|all| all.first()).map(|&(_, at)| at);
@@ -249,7 +251,7 @@ impl Run {
                 self.world.cache.sweep(self.world.now, 4096);
             }
             Step::Pass { milliseconds } => {
-                // A lease that stays in flight for too long is dropped as lost, which the model does not cover.
+                // The store drops an attempt that stays in flight for too long as lost, which the model does not cover.
                 if self.in_flight.is_empty() || milliseconds < 60_000 {
                     self.world.now = self.world.now.after(Duration::from_millis(milliseconds));
                 }
@@ -268,7 +270,8 @@ impl Run {
         match self.world.decide(&text(pair.0), &text(pair.1)) {
             Decision::Answer(_) => prop_assert!(refused, "{pair:?} is refused"),
             Decision::Wait => {
-                // A bind may also join an attempt that was resumed after a fault in the same tick as a purge.
+                // A bind may also wait for an attempt that replaced an unanswered one in the same tick in which the
+                // name's failures were invalidated.
                 prop_assert!(!refused);
                 prop_assert!(self.in_flight.iter().any(|(other, lease)| *other == pair && lease.is_shared()));
                 let waiter = self.world.last_waiter();
@@ -369,7 +372,7 @@ proptest! {
         for step in steps {
             run.step(step)?;
         }
-        // Every waiter is released in the end, however often the directory fails.
+        // Every waiting bind is released in the end, however often the directory fails.
         while let Some((pair, lease)) = run.in_flight.pop() {
             run.settle(pair, lease, Answer::Fault)?;
         }

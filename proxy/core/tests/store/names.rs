@@ -223,7 +223,7 @@ proptest! {
 
     #[test]
     fn names_that_are_not_dns_fold_together_only_if_they_differ_in_case(one in "[a-b=,\\\\;@ ]{0,6}", other in "[A-B=,\\\\;@ ]{0,6}") {
-        // Whatever is merged is either equal but for case, or a DN in both spellings.
+        // Two names that fold to the same form either differ only in case, or are both DNs.
         if fold(&one) == fold(&other) && !one.eq_ignore_ascii_case(&other) {
             prop_assert!(one.contains('=') && other.contains('='));
         }

@@ -1,4 +1,4 @@
-//! One member among others: which facts it merges, which it gossips, and which it keeps to itself.
+//! One cluster member among others: which records it merges, which it gossips, and which it keeps to itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,7 +62,7 @@ fn answered(cache: &BindCache<u64>, fact: &FailureFact, now: Tick) -> bool {
 }
 
 #[test]
-fn failures_from_peers_have_no_source_quota() {
+fn failures_from_peers_do_not_count_against_the_per_source_quota() {
     let (now, capacity) = (Tick(50_000_000), 4096);
     let cache: BindCache<u64> = BindCache::new(capacity, policy());
     for number in 0..20_000_u64 {
@@ -86,7 +86,7 @@ fn failures_from_peers_have_no_source_quota() {
 }
 
 #[test]
-fn failures_from_peers_do_not_evict_entries_with_hits() {
+fn failures_from_peers_do_not_evict_entries_with_cache_hits() {
     let mut world = World::with_capacity(4096);
     world.fail("cn=alice", "stale");
     for number in 0..40_000 {
@@ -138,7 +138,7 @@ fn a_name_keeps_only_its_latest_sixteen_failures_from_peers() {
 }
 
 #[test]
-fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_keeps_only_its_level() {
+fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_keeps_only_its_escalation_level() {
     let (cache, now) = (empty(), Tick(500_000_000));
     let fact = FailureFact { expires: now.after(Duration::from_secs(10 * MAX_TTL)), ..peer_failure(1, now) };
     let merged = cache.merge(&Fact::Failure(fact.clone()), now);
@@ -179,7 +179,7 @@ fn a_failure_whose_attempt_began_before_the_stored_one_is_not_recorded() {
 }
 
 #[test]
-fn a_waiter_keeps_waiting_through_a_merge_and_gets_the_verdict() {
+fn a_waiting_bind_still_gets_its_answer_after_a_peer_invalidates_the_names_failures() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -196,7 +196,7 @@ fn a_waiter_keeps_waiting_through_a_merge_and_gets_the_verdict() {
 }
 
 #[test]
-fn a_conclusion_from_a_peer_releases_the_waiters_and_stores_nothing() {
+fn an_outcome_reported_by_a_peer_releases_the_waiting_binds_and_stores_nothing() {
     let mut world = World::new();
     let attempt = |world: &mut World| {
         let lease = world.lead("cn=a", "p");
@@ -295,7 +295,7 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
 }
 
 #[test]
-fn a_third_correct_password_within_the_ttl_purges_nothing() {
+fn a_third_correct_password_within_the_ttl_clears_no_cached_failure() {
     let mut world = World::new();
     world.fail("cn=a", "stale");
     for round in 0..10 {
@@ -326,7 +326,7 @@ fn the_last_known_good_password_is_kept_until_it_fails_or_changes() {
 }
 
 #[test]
-fn a_purge_extends_into_the_future_by_the_maximum_clock_skew() {
+fn a_password_change_invalidates_failures_dated_up_to_the_maximum_clock_skew_after_it() {
     let mut world = World::new();
     world.cache.set_policy(StorePolicy { max_clock_skew: Duration::from_millis(10), ..policy() });
     world.fail("cn=a", "p");
@@ -339,13 +339,13 @@ fn a_purge_extends_into_the_future_by_the_maximum_clock_skew() {
     let _ = world.cache.password_changed(b"cn=a", world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(10)), world.now).changed);
     assert!(world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
-    // A flush voids a stored failure however far ahead its stamp is.
+    // A flush invalidates a stored failure however far in the future its timestamp is.
     let _ = world.cache.flush(FlushScope::Name(b"cn=a"), world.now);
     assert!(!world.cache.merge(&Fact::Failure(ahead(11)), world.now).changed);
 }
 
 #[test]
-fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
+fn a_clock_jump_drops_cached_failures_and_shifts_the_times_of_password_changes_by_its_size() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
@@ -366,7 +366,7 @@ fn a_clock_jump_drops_failures_and_moves_purges_by_its_size() {
 }
 
 #[test]
-fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_both() {
+fn during_a_key_rotation_failures_are_stored_under_one_key_and_other_name_records_under_both() {
     use bindproxy_core::store::{HashKey, Keys};
     let key = |byte| HashKey::from_bytes([byte; 32]);
     let mut world = World::new();
@@ -404,7 +404,7 @@ fn during_a_key_rotation_failures_are_stored_under_one_key_and_name_facts_under_
 }
 
 #[test]
-fn a_flush_of_everything_voids_only_the_attempts_that_began_before_it() {
+fn a_flush_of_everything_invalidates_only_the_attempts_that_began_before_it() {
     let (cache, now) = (empty(), Tick(50_000_000));
     for number in 0..100 {
         let _ = cache.merge(&Fact::Failure(peer_failure(number, Tick(now.0 + number))), now);
@@ -421,7 +421,7 @@ fn a_flush_of_everything_voids_only_the_attempts_that_began_before_it() {
 }
 
 #[test]
-fn an_export_is_complete_whatever_the_size_of_its_parts() {
+fn an_export_of_the_store_is_complete_whatever_the_size_of_its_parts() {
     let (cache, now) = (empty(), Tick(50_000_000));
     for number in 0..3000 {
         let _ = cache.merge(&Fact::Failure(peer_failure(number, now)), now);
@@ -438,7 +438,7 @@ fn an_export_is_complete_whatever_the_size_of_its_parts() {
 }
 
 #[test]
-fn a_waiter_gets_the_verdict_of_its_attempt_although_a_peer_has_seen_the_password_succeed() {
+fn a_waiting_bind_gets_the_rejection_it_waited_for_although_a_peer_saw_the_password_succeed() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     let credential = *lease.credential();

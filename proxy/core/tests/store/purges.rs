@@ -1,4 +1,5 @@
-//! A purge or a success voids the attempts that began before it, even if their answers come later.
+//! A purge (such as a flush or a password change) or a success invalidates the attempts that began before it, even if
+//! their answers come later.
 
 use bindproxy_core::store::{Decision, FlushScope, LdapVersion, NotRecorded, PurgeCause, StoreEffect};
 
@@ -35,7 +36,7 @@ fn after_a_password_change_the_old_password_is_cached_like_any_incorrect_one() {
 }
 
 #[test]
-fn a_verdict_from_before_a_purge_is_not_recorded() {
+fn a_rejection_of_an_attempt_from_before_the_names_failures_were_cleared_is_not_cached() {
     type Purge = fn(&World);
     let purges: [Purge; 3] = [
         |world| drop(world.cache.password_changed(b"cn=a", world.now)),
@@ -56,7 +57,7 @@ fn a_verdict_from_before_a_purge_is_not_recorded() {
 }
 
 #[test]
-fn no_bind_waits_for_an_attempt_from_before_a_purge() {
+fn no_new_bind_waits_for_an_attempt_from_before_the_names_failures_were_cleared() {
     let mut world = World::new();
     let before = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -65,7 +66,7 @@ fn no_bind_waits_for_an_attempt_from_before_a_purge() {
     world.tick();
     let after = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
-    // The first waiter arrived before the change, so it gets the answer from before the change.
+    // The first waiting bind arrived before the password change, so it gets the answer from before the change.
     let (answered, _) = released(world.answer(before, 49, WRONG));
     assert_eq!(answered, [1]);
     let (answered, forwarded) = released(world.answer(after, 0, ""));
@@ -102,7 +103,7 @@ fn a_failure_from_before_a_success_of_the_same_password_is_not_recorded() {
 }
 
 #[test]
-fn a_success_voids_an_earlier_failure_even_after_another_password_has_succeeded() {
+fn a_success_invalidates_an_earlier_failure_even_after_another_password_has_succeeded() {
     let mut world = World::new();
     let first = world.lead("cn=a", "p");
     assert!(matches!(world.decide("cn=a", "p"), Decision::Wait));
@@ -116,7 +117,7 @@ fn a_success_voids_an_earlier_failure_even_after_another_password_has_succeeded(
 }
 
 #[test]
-fn a_failing_known_good_password_ends_the_other_failures_but_keeps_their_levels() {
+fn a_failing_known_good_password_ends_the_other_failures_but_keeps_their_escalation_levels() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "new");

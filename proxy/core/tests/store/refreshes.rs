@@ -1,10 +1,12 @@
-//! Which successful binds only refresh a known password, so that the state file can wait for them.
+//! Which successful binds only update the time of a known-good password, so that writing the state file can be
+//! postponed.
 
 use bindproxy_core::store::{BindCache, StoreEffect};
 
 use super::world::{TTL, World, policy};
 
-/// Returns whether a login was only a refresh here, and at `peer` if it was told.
+/// Returns whether a login only updated the time of a known-good password: at this member, and at `peer` if the login
+/// was gossiped.
 fn log_in(world: &mut World, peer: &BindCache<u64>, password: &str) -> (bool, Option<bool>) {
     world.tick();
     let lease = world.lead("cn=a", password);
@@ -14,7 +16,7 @@ fn log_in(world: &mut World, peer: &BindCache<u64>, password: &str) -> (bool, Op
 }
 
 #[test]
-fn only_a_later_login_with_the_last_known_good_password_is_a_refresh() {
+fn only_a_repeated_login_with_the_last_known_good_password_counts_as_a_mere_timestamp_update() {
     let (mut world, peer) = (World::new(), BindCache::new(100, policy()));
     assert_eq!(log_in(&mut world, &peer, "p"), (false, Some(false)), "the first login");
     assert_eq!(log_in(&mut world, &peer, "p"), (true, None));

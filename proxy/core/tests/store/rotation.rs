@@ -20,7 +20,7 @@ fn a_failure_cached_under_the_previous_key_still_rejects_binds() {
 }
 
 #[test]
-fn levels_and_known_good_passwords_move_to_the_current_key() {
+fn escalation_levels_and_known_good_passwords_move_to_the_current_key() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
@@ -34,7 +34,7 @@ fn levels_and_known_good_passwords_move_to_the_current_key() {
 }
 
 #[test]
-fn a_success_and_a_purge_apply_under_both_keys() {
+fn a_success_and_the_clearing_of_a_names_failures_apply_under_both_hashing_keys() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.fail("cn=b", "p");
@@ -102,8 +102,8 @@ fn a_success_that_began_before_the_rotation_counts_under_the_new_key() {
     assert!(world.cache.shards().is_last_good(&Credential::of(anew.name, anew.digest)));
 }
 
-/// Returns a member with both keys that has cached "p" as known-bad under the new key, and has then merged the facts
-/// from `happens` at a member that has only the old key.
+/// Returns a member with both keys that has cached "p" as known-bad under the new key, and has then merged the records
+/// that `happens` created at a member with only the old key.
 fn told_by_a_member_without_the_new_key(happens: impl FnOnce(&mut World)) -> World {
     let (mut world, mut lagging) = (World::new(), World::new());
     world.cache.set_policy(rotated());
@@ -119,7 +119,7 @@ fn told_by_a_member_without_the_new_key(happens: impl FnOnce(&mut World)) -> Wor
 }
 
 #[test]
-fn a_fact_that_invalidates_a_failure_under_the_old_key_also_applies_under_the_new_key() {
+fn a_record_that_invalidates_a_failure_under_the_old_key_also_applies_under_the_new_key() {
     let answer_after = |happens: fn(&mut World)| told_by_a_member_without_the_new_key(happens).succeed("cn=a", "p");
     assert_eq!(
         answer_after(|lagging| drop(lagging.cache.password_changed(b"cn=a", lagging.now))),
@@ -136,7 +136,7 @@ fn a_fact_that_invalidates_a_failure_under_the_old_key_also_applies_under_the_ne
 }
 
 #[test]
-fn a_purge_under_the_old_key_is_gossiped_once_under_the_new_key() {
+fn a_password_change_recorded_under_the_old_key_is_gossiped_once_under_the_new_key() {
     let mut world = World::new();
     let _ = world.cache.password_changed(b"cn=a", world.now);
     world.cache.set_policy(rotated());

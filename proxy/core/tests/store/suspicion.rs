@@ -1,4 +1,4 @@
-//! The TTL of failures at directories that may be behind, or cannot reach the service that checks passwords.
+//! The TTL of failures at directories that may lag in replication, or cannot reach the service that checks passwords.
 
 use bindproxy_core::store::{Decision, Outcome, Servers, StoreEffect, StorePolicy};
 
@@ -26,7 +26,7 @@ fn a_password_that_may_be_new_first_gets_the_short_ttl() {
 
 /// After a change, an old device often binds before the user does.
 #[test]
-fn the_short_ttl_also_applies_after_the_known_good_password_fails_or_is_changed() {
+fn a_failure_gets_the_short_ttl_after_the_known_good_password_fails_or_is_changed() {
     let mut world = two_servers();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "old");
@@ -63,7 +63,7 @@ fn ttl(effects: &[StoreEffect]) -> Option<u64> {
 const NAMES: [&str; 4] = ["cn=a", "cn=b", "cn=c", "cn=d"];
 
 #[test]
-fn an_upstream_that_rejects_every_user_becomes_suspect() {
+fn an_upstream_that_rejects_every_user_is_suspected_of_an_outage() {
     let mut world = World::new();
     for name in NAMES {
         bind_at(&mut world, "dc1", name, "right", 0);
@@ -73,7 +73,8 @@ fn an_upstream_that_rejects_every_user_becomes_suspect() {
         bind_at(&mut world, "dc1", name, "right", 49).contains(&StoreEffect::UpstreamSuspect { upstream: "dc1".into() })
     });
     assert_eq!(became_suspect, [false, false, true]);
-    // From now on, every password gets a second attempt at the suspect upstream. The other upstream is still trusted.
+    // From now on, every password gets a second attempt at the upstream that is suspected of an outage. The other
+    // upstream is still trusted.
     for expected in [FIRST_TTL, TTL] {
         assert_eq!(ttl(&bind_at(&mut world, "dc1", "cn=d", "next", 49)), Some(expected));
         world.pass(FIRST_TTL);
@@ -87,7 +88,7 @@ fn an_upstream_that_rejects_every_user_becomes_suspect() {
 
 /// One old device for each of many people, who log in with their new passwords.
 #[test]
-fn devices_with_old_passwords_alone_do_not_make_an_upstream_suspect() {
+fn devices_with_old_passwords_alone_do_not_make_an_upstream_suspected_of_an_outage() {
     let mut world = World::new();
     for round in 0..20 {
         for name in NAMES {

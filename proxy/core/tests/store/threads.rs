@@ -16,7 +16,7 @@ const NAMES: usize = 3;
 struct Stage {
     cache: BindCache<mpsc::Sender<Release>>,
     credentials: Vec<Credential>,
-    /// Shared attempts under way, for each credential.
+    /// For each credential, the number of attempts in flight that other binds can wait for.
     in_flight: Vec<AtomicU32>,
     clock: AtomicU64,
     waited: AtomicU64,

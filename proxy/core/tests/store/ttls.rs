@@ -56,7 +56,7 @@ fn a_success_with_another_password_keeps_the_cached_failure() {
 }
 
 #[test]
-fn a_success_clears_the_passwords_failure_and_its_level() {
+fn a_success_clears_the_passwords_failure_and_its_escalation_level() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -90,7 +90,7 @@ fn no_such_user_gets_the_short_ttl_each_time() {
         assert_eq!(world.present("cn=a", "p", 49, NO_SUCH_USER), AnsweredBy::Cache);
         world.pass(1);
     }
-    // The user now exists, and the first real failure starts at the first level.
+    // The user now exists, and the first real failure starts at the first escalation level of the TTL.
     assert_eq!(world.ttl_after_failure("cn=a", "p"), TTL);
 }
 

@@ -31,7 +31,7 @@ fn a_failure_belongs_to_one_ldap_version() {
 }
 
 #[test]
-fn a_success_voids_the_failures_of_both_ldap_versions() {
+fn a_success_invalidates_the_failures_of_both_ldap_versions() {
     for version in BOTH {
         let mut world = World::new();
         BOTH.iter().for_each(|version| drop(present(&mut world, *version, "p", 49)));
@@ -44,9 +44,10 @@ fn a_success_voids_the_failures_of_both_ldap_versions() {
     }
 }
 
-/// Two clients that log in with different versions must not count as two passwords, or they would displace a third.
+/// Two clients that send one password with different LDAP versions must not count as two passwords, or they would evict
+/// the name's other known-good password.
 #[test]
-fn one_correct_password_in_both_ldap_versions_purges_nothing() {
+fn one_correct_password_in_both_ldap_versions_clears_no_cached_failure() {
     let mut world = World::new();
     present(&mut world, LdapVersion::V3, "before", 0);
     present(&mut world, LdapVersion::V3, "stale", 49);
@@ -61,8 +62,8 @@ fn one_correct_password_in_both_ldap_versions_purges_nothing() {
     }
 }
 
-/// The last known-good password is recognised in whichever version it fails, and the purge that follows spares its own
-/// failures.
+/// The last known-good password is recognized in whichever LDAP version it fails. The failures of the name's other
+/// passwords are then cleared, but its own are kept.
 #[test]
 fn the_last_known_good_password_is_recognized_when_it_fails_in_the_other_ldap_version() {
     let mut world = World::new();

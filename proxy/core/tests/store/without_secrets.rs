@@ -1,4 +1,4 @@
-//! A member that comes back from a reboot with the facts that its disk may hold.
+//! A member that comes back from a reboot with only the records that may be written to its disk.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ fn failures_restored_without_a_password_hash_count_but_do_not_duplicate_or_evict
 }
 
 #[test]
-fn a_restored_purge_caused_by_an_old_password_does_not_clear_its_failure_at_other_members() {
+fn gossip_from_a_rebooted_member_does_not_clear_the_failure_of_a_formerly_correct_password() {
     let mut world = World::new();
     world.succeed("cn=a", "former");
     world.pass(5);

@@ -44,7 +44,7 @@ pub(crate) fn host(number: u32) -> Source {
     Source::from(std::net::IpAddr::V4(std::net::Ipv4Addr::from_bits(0x0A00_0000 + number)))
 }
 
-/// The directory's answer, as the one server gives it.
+/// The directory's answer, from a directory that has a single server.
 pub(crate) fn answered(code: u32, diagnostic: &str) -> Outcome {
     Outcome::Verdict { verdict: verdict(code, diagnostic), upstream: "dc1".into() }
 }
@@ -71,7 +71,7 @@ impl World {
         Self { cache: BindCache::new(max_entries, policy()), now: Tick(3_600_000), waiters: 0 }
     }
 
-    /// The waiter of the last [`Decision::Wait`].
+    /// Returns the ID of the waiting bind that got the last [`Decision::Wait`].
     pub(crate) fn last_waiter(&self) -> u64 {
         self.waiters
     }
@@ -144,7 +144,7 @@ impl World {
         self.present(name, password, 0, "")
     }
 
-    /// Returns the TTL in seconds and the level of the entry that the answer has made.
+    /// Returns the TTL in seconds and the escalation level of the cache entry that the answer has created.
     pub(crate) fn learned(settled: &Settled<u64>) -> Option<(u64, u8)> {
         settled.effects.iter().find_map(|effect| match effect {
             StoreEffect::Learned { ttl, level, .. } => Some((ttl.as_secs(), *level)),
@@ -163,7 +163,8 @@ impl World {
     }
 }
 
-/// Returns the released waiters: those that got an answer, and those that got a lease.
+/// Returns the waiting binds that were released: those that got an answer, and those that got a lease (permission to go
+/// to the directory).
 pub(crate) fn released(settled: Settled<u64>) -> (Vec<u64>, Vec<(u64, Lease)>) {
     let (mut answered, mut forwarded) = (Vec::new(), Vec::new());
     for (waiter, release) in settled.released {

@@ -40,13 +40,13 @@ pub struct AccountReport {
     /// The reason why the entry does not show whether the correct password is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsure: Option<String>,
-    /// True if the policies that may apply have different lockout durations.
+    /// True if the password policies that may apply to the account have different lockout durations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lock_end_unknown: bool,
-    /// True if the lockout has already ended under one of those policies.
+    /// True if the lockout has already ended under one of the password policies that may apply to the account.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lock_may_be_over: bool,
-    /// The latest possible end. Missing if an administrator may have to unlock the account.
+    /// The latest possible end of the lockout. Missing if an administrator may have to unlock the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub locked_until: Option<String>,
     /// The time until `locked_until`.
@@ -60,7 +60,7 @@ pub struct AccountReport {
     pub entry_changed: Option<String>,
     /// Failed binds that count towards a lockout now.
     pub failures: u32,
-    /// True if the directory hides the counter, so that `failures` says nothing.
+    /// True if the directory hides the failure count, so that `failures` says nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failures_hidden: bool,
     /// True if the directory hides the lock, so that `locked` says nothing.
@@ -77,8 +77,8 @@ pub struct AccountReport {
     /// Which of the account's passwords the proxy would reject now. Used only in the human-readable explanation.
     #[serde(skip)]
     pub refusals: Refusals,
-    /// The block imposed by the guess limit, based on this server's state. The API response contains only the most
-    /// severe block of all servers.
+    /// The block of the account's sources after too many guesses, based on this server's state. The API response
+    /// contains only the most severe block of all servers.
     #[serde(skip)]
     pub block: Option<BlockReport>,
     /// The lockout threshold, if the policy is known.
@@ -89,7 +89,7 @@ pub struct AccountReport {
     pub failures_within_seconds: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure_seconds_ago: Option<u64>,
-    /// Used only in the human-readable explanation.
+    /// Details about the server that reported this state. Used only in the human-readable explanation.
     #[serde(skip)]
     pub server: ServerFacts,
     /// The DN of the entry in which the directory counts failures. Only the unlock command uses it.
@@ -97,7 +97,7 @@ pub struct AccountReport {
     pub dn: Option<String>,
 }
 
-/// What is known about the server that has shown an account.
+/// What is known about the server from which an account's state was read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServerFacts {
     pub product: Option<Product>,
@@ -108,7 +108,7 @@ pub struct ServerFacts {
     pub is_pdc_emulator: Option<bool>,
 }
 
-/// The kinds of servers, as far as their logs differ.
+/// The directory products, distinguished only as far as their logs differ.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Product {
     ActiveDirectory,
@@ -122,21 +122,21 @@ pub enum Product {
 /// The passwords of an account that the proxy would reject now, and how to fix that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Refusals {
-    /// The failures that count against the failure budget. If the directory hides its failure count, the members count
-    /// the failures themselves.
+    /// The failures that count against the failure budget, which is the number of failures that soft lockout lets reach
+    /// the directory. If the directory hides its failure count, the members count the failures themselves.
     pub spent: u32,
     /// The number of previously failed or throttled passwords that would be rejected now.
     pub known: u32,
     pub is_last_login_refused: bool,
     /// True if a password that was never tried would be throttled, at least on its first attempt from some address.
     pub throttles_unknown: bool,
-    /// Set while a password that was never tried would be rejected on its second attempt too.
+    /// The fix, if a password that was never tried would be rejected on both its first and its second attempt.
     pub unknown: Option<Remedy>,
-    /// Set if the account has no known-good password, and a password is throttled that the directory has not rejected
-    /// since the last change.
+    /// The fix, if the account has no known-good password and the proxy throttles a password that the directory has not
+    /// rejected since the last password change.
     pub unrefuted: Option<Remedy>,
-    /// Set if the account has no known-good password, and a password is rejected because it has failed before. A former
-    /// password does not count.
+    /// The fix, if the account has no known-good password, and a password is rejected because it has failed before. A
+    /// former password does not count.
     pub failed: Option<Remedy>,
     /// True if the password that `failed` refers to had succeeded before it failed, and the account's password has not
     /// been changed in between.
@@ -147,7 +147,7 @@ pub struct Refusals {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Remedy {
     Flush,
-    /// Reset the failure count in the directory, and then flush.
+    /// Reset the failure count in the directory, and then flush the account's cached failures.
     ResetCount,
 }
 
@@ -157,8 +157,8 @@ pub enum Remedy {
 pub enum Throttled {
     /// All passwords except a known-good one.
     Unproven,
-    /// Unknown passwords from a source where other passwords have failed, until they are sent again after a pause. One
-    /// attempt is left.
+    /// Unknown passwords from a source where other passwords have failed. They are throttled until they are sent again
+    /// after a pause. Applies when only one attempt is left.
     Repeated,
 }
 

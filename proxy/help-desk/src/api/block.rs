@@ -1,4 +1,5 @@
-//! The sources that the guess limit has blocked for an account, as `explain` reports them.
+//! The sources (client addresses or applications) that are blocked for an account after too many guesses, as `explain`
+//! reports them.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,11 +10,12 @@ pub struct BlockReport {
     pub all_sources: bool,
     /// The blocked sources. Empty if all sources are blocked.
     pub sources: Vec<BlockedSource>,
-    /// The end of the prevented lockout, in RFC 3339, UTC.
+    /// The end of the block, which is when the directory's lockout would have ended without the proxy. In RFC 3339,
+    /// UTC.
     pub until: String,
     /// The time remaining until `until`.
     pub remaining_seconds: u64,
-    /// The guesses that were counted in this prevented lockout.
+    /// The password guesses that were counted during the lockout that the proxy has prevented.
     pub guesses: u32,
 }
 
@@ -22,7 +24,7 @@ pub struct BlockReport {
 pub struct BlockedSource {
     /// The address, or `local` for a unix socket.
     pub source: String,
-    /// Its name in `applications` or `sources` of the configuration, as in `Mail server`.
+    /// The source's name in `applications` or `sources` of the configuration, as in `Mail server`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
     /// True if `source_name` is one of `applications`. The application is then blocked at every address, and `source`

@@ -14,7 +14,7 @@ pub struct CheckReport {
 #[serde(rename_all = "camelCase")]
 pub struct CheckFinding {
     pub result: CheckResult,
-    /// A server, or one of its properties, such as `lockout at dc1`.
+    /// What was checked: a server, or one of its properties, such as `lockout at dc1`.
     pub about: String,
     /// The problem and its fix, or a detail about a check that passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

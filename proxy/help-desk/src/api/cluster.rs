@@ -26,14 +26,14 @@ pub struct ClusterReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MissingMember {
-    /// Its node name, or its entry in `cluster.discovery.static` if it was never reached.
+    /// The missing member's node name, or its entry in `cluster.discovery.static` if it was never reached.
     pub name: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
     pub reason: MissingReason,
 }
 
-/// Ordered with the most informative reason first.
+/// Why a member is unreachable. Ordered with the most informative reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum MissingReason {
@@ -41,7 +41,7 @@ pub enum MissingReason {
     Incompatible,
     Unresolved,
     Unreachable,
-    /// No attempt to reach it has ended yet.
+    /// No attempt to reach the member has ended yet.
     #[serde(other)]
     Unknown,
 }
@@ -74,7 +74,8 @@ impl fmt::Display for MissingReason {
 pub struct Comparison {
     /// The differing options that should be the same on all members.
     pub settings: Vec<String>,
-    /// The differing options that are allowed to differ, as they do while a rotation step is rolled out.
+    /// The differing options that are allowed to differ, as they do while a step of a key or certificate rotation is
+    /// rolled out.
     pub rotation: Vec<String>,
 }
 
@@ -84,7 +85,7 @@ pub struct Comparison {
 pub struct ChangeReport {
     /// What has changed, as a sentence.
     pub message: String,
-    /// Node names of the members that have applied it, the queried one first.
+    /// Node names of the members that have applied the change, the queried one first.
     pub acknowledged: Vec<String>,
     /// Node names of the members that did not answer.
     pub unreachable: Vec<String>,
@@ -107,19 +108,21 @@ pub struct MemberReport {
     pub standing: MemberStanding,
     /// The number of cached failures that the member last reported.
     pub entries: u64,
-    /// Unknown until the member is asked for it.
+    /// Whether the member is in shadow mode. Unknown until the member is asked for its mode.
     #[serde(default)]
     pub mode: Mode,
-    /// True if `cluster.discovery` does not list it: it has connected by itself, or another member has introduced it.
+    /// True if `cluster.discovery` does not list the member: it has connected by itself, or another member has
+    /// introduced it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unlisted: bool,
-    /// True if it has no hashing key in common with this member, so that they share no failures.
+    /// True if the member has no hashing key in common with the one that answers, so that they share no failures.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub different_key: bool,
-    /// True if it is connected although `cluster remove` has removed it.
+    /// True if the member is connected although `cluster remove` has removed it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub removed: bool,
-    /// Absent if it runs another release or has not answered yet, and among the pods of the operator.
+    /// How the member's options differ from those of the member that answers. Absent if it runs another release or has
+    /// not answered yet, or if the operator manages the pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
     /// The member's own assessment of whether an old password can lock an account, if it has reported one.
@@ -134,7 +137,7 @@ pub enum MemberStanding {
     /// The member is copying the other members' state, and serves no clients yet.
     Joining,
     Joined,
-    /// It is shutting down.
+    /// The member is shutting down.
     Leaving,
     /// A stage that only a later version knows.
     #[serde(other)]

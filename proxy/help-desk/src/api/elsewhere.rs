@@ -12,7 +12,8 @@ pub struct Elsewhere {
     pub directory_failures: Option<u32>,
     /// The failures that members are known to have forwarded, and that the counter may include.
     pub known_failures: u64,
-    /// The reason why members may have forwarded more. Missing if their record is complete.
+    /// The reason why members may have forwarded more failures than `known_failures`. Missing if their record is
+    /// complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incomplete: Option<String>,
     /// The entries of `elsewhere` in the configuration.
@@ -20,7 +21,7 @@ pub struct Elsewhere {
     pub places: Vec<Place>,
 }
 
-/// A place that checks passwords without the proxy.
+/// A system that checks passwords without the proxy, such as Wi-Fi.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {

@@ -41,10 +41,11 @@ pub struct Explanation {
     /// Whether the right password is accepted now. Missing if that is not known, or depends on the application.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub can_log_in: Option<bool>,
-    /// The finding as a sentence.
+    /// The reason why the user cannot log in, as a sentence.
     #[serde(default)]
     pub sentence: String,
-    /// The beginning of the long sentence about a block, without the block's duration.
+    /// If a source is blocked for the account, the beginning of the sentence that says so, without the block's
+    /// duration.
     #[serde(skip)]
     pub headline: Option<String>,
     /// The time since the last login, while its password is known-good.
@@ -84,7 +85,7 @@ pub struct Explanation {
     pub entries: Vec<ExplainedEntry>,
     /// A sentence that says what would happen to a bind now.
     pub next: String,
-    /// The devices that send wrong passwords for this name, in the order of `offenders`.
+    /// The devices that send wrong passwords for this name, sorted as the `offenders` command sorts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
     /// What each directory server says about the account. Empty if `directory` is not configured.
@@ -93,7 +94,7 @@ pub struct Explanation {
     /// True if there are more entries than listed.
     #[serde(default)]
     pub truncated: bool,
-    /// The view of each member that answered.
+    /// What each member that answered knows about the name.
     #[serde(default)]
     pub nodes: Vec<NodeExplanation>,
     /// Node names of the members that answered.
@@ -105,9 +106,9 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// Returns the sources to show with the sentence, and those to show separately because they would be mistaken for
-    /// the cause of a lockout. A phone whose correct password is rejected only because of the lockout is in neither
-    /// list.
+    /// Returns two lists of sources: those to show with the diagnosis, and those to show separately because they would
+    /// be mistaken for the cause of a lockout. A phone whose correct password is rejected only because of the lockout
+    /// is in neither list.
     pub fn sources(&self) -> (Vec<Origin<'_>>, Vec<Origin<'_>>) {
         if !matches!(self.finding, Finding::LockedByOldPassword | Finding::LockedByGuesses | Finding::LockedElsewhere) {
             return (Origin::by_source(&self.devices), Vec::new());
@@ -124,7 +125,7 @@ impl Explanation {
 #[serde(rename_all = "camelCase")]
 pub struct LockedAccounts {
     pub accounts: Vec<LockedAccount>,
-    /// True if there may be more, even if `accounts` is empty.
+    /// True if there may be more locked accounts than listed, even if `accounts` is empty.
     pub truncated: bool,
     /// The limit at which the directory gave up the search, with the fix. Missing if there are just too many locked
     /// accounts.
@@ -137,18 +138,19 @@ pub struct LockedAccounts {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "stopped")]
     pub blocked: Vec<BlockedAccount>,
-    /// True if `stopped` may be incomplete.
+    /// True if the list of blocked accounts (`stopped` in JSON) may be incomplete.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "moreStopped")]
     pub more_blocked: bool,
-    /// The number of blocked accounts that `stopped` lacks, for example because a restart has lost their names.
+    /// The number of blocked accounts that are missing from the list (`stopped` in JSON), for example because a restart
+    /// has lost their names.
     #[serde(default, skip_serializing_if = "is_zero")]
     #[serde(rename = "unlistedStopped")]
     pub unlisted_blocked: u64,
 }
 
 impl LockedAccounts {
-    /// Returns true if both lists are empty and known to be complete.
+    /// Returns true if the lists of locked and of blocked accounts are both empty and known to be complete.
     pub fn has_no_one(&self) -> bool {
         let Self { accounts, truncated, truncated_by: _, error, blocked, more_blocked, unlisted_blocked: _ } = self;
         accounts.is_empty() && blocked.is_empty() && error.is_none() && !truncated && !more_blocked
@@ -186,12 +188,13 @@ pub struct LockedAccount {
     pub person: Person,
     pub account: AccountReport,
     pub finding: Finding,
-    /// The finding as a sentence.
+    /// The reason why the user cannot log in, as a sentence.
     pub sentence: String,
     /// The part of the sentence that states the cause of the lockout. Missing if the account is disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
-    /// The devices whose binds have failed, also because of the lock, in the order of `offenders`.
+    /// The devices whose binds have failed, including binds that failed because of the lockout. Sorted as the
+    /// `offenders` command sorts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<Offender>,
 }
@@ -215,7 +218,7 @@ pub enum Finding {
     Guesses,
     LockedByOldPassword,
     LockedByGuesses,
-    /// The failures that are known here do not explain the lock.
+    /// The account is locked, but the failures that the proxy knows of do not explain the lockout.
     LockedElsewhere,
     /// Soft lockout or `spraying` throttles passwords that may be correct.
     #[serde(rename = "heldBack")]
@@ -237,7 +240,7 @@ pub enum Finding {
     Unknown,
 }
 
-/// The view of one member on a name.
+/// What one cluster member knows about a name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeExplanation {
@@ -249,7 +252,7 @@ pub struct NodeExplanation {
     pub entries: Vec<NodeEntry>,
 }
 
-/// One member's view of a remembered failed bind.
+/// What one cluster member knows about a cached failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeEntry {
@@ -288,7 +291,8 @@ pub struct ExplainedEntry {
     pub short_hash: Option<String>,
     /// Time since the failure was learned.
     pub age_seconds: u64,
-    /// The rest of its TTL. With `directory`, the state of the account may end it earlier or later.
+    /// The remaining TTL of the cached failure. If `directory` is configured, the state of the account may end the
+    /// rejection earlier or later.
     pub remaining_seconds: u64,
     /// Times that the directory rejected this password.
     pub failures: u32,
@@ -297,7 +301,8 @@ pub struct ExplainedEntry {
     /// Time since the password last came to any member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_try_seconds_ago: Option<u64>,
-    /// A sketch of the password, used to find the devices that send it. It never leaves the cluster.
+    /// A few bits derived from the password's hash, used to find the devices that send it. They never leave the
+    /// cluster.
     #[serde(skip)]
     pub password_bits: PasswordCounter,
     /// The result code of the answer.

@@ -26,23 +26,23 @@ pub struct FlushReport {
     /// The number of entries that the queried process removed. If only other members know the short hash, the largest
     /// number that one of them removed.
     pub removed: u64,
-    /// True if members that did not answer will flush when they are back. False only for a short hash that no member
-    /// that answered knows.
+    /// True if members that did not answer will flush when they are back. False only if the name was given as a short
+    /// hash from the log, and no member that answered knows that hash.
     #[serde(default)]
     pub lasting: bool,
     /// A message for the user if neither an account nor a cached failure has exactly this name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub no_match: Option<String>,
-    /// Missing if the configuration blocks no source.
+    /// The effect of the flush on blocked sources. Missing if the configuration never blocks a source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<FlushedBlocks>,
 }
 
-/// The effect of a flush on the blocks of the guess limit.
+/// The effect of a flush on the sources that are blocked after too many guesses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FlushedBlocks {
-    /// The blocks that the flush has ended, as they were before it.
+    /// The blocks of sources that the flush has ended, as they were before the flush.
     pub ended: Vec<BlockReport>,
     /// The accounts that are still blocked, whichever name was flushed.
     pub remaining: Vec<BlockedAccount>,

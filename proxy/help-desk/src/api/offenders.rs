@@ -40,8 +40,8 @@ pub struct Offender {
     /// Binds that were rejected because the source was blocked. They are not part of `suppressed`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub blocked: u64,
-    /// The amount by which `suppressed` may be too high. It is too low only if a full table has evicted one of an
-    /// application's addresses.
+    /// The amount by which `suppressed` may be too high. `suppressed` is too low only if the full table of devices has
+    /// evicted one of an application's addresses.
     #[serde(default)]
     pub overcount: u64,
     /// Failed binds that reached the directory.
@@ -61,7 +61,8 @@ pub struct Offender {
     /// The part of `passwords` that the directory has not found wrong.
     #[serde(default)]
     pub unchecked_passwords: u32,
-    /// A sketch of the passwords, used to tell whether two addresses send the same ones. It never leaves the cluster.
+    /// A small bitmap of the passwords' hashes, used to tell whether two addresses send the same ones. It never leaves
+    /// the cluster.
     #[serde(skip)]
     pub password_bits: PasswordCounter,
     #[serde(skip)]
@@ -88,7 +89,7 @@ pub struct Offender {
     pub nodes: Vec<String>,
 }
 
-/// A key that is equal for all entries of one source.
+/// A key that is equal for all entries of one source (a client address or an application).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SourceKey<'a> {
     Application(&'a str),
@@ -124,7 +125,8 @@ impl Offender {
         merged
     }
 
-    /// Returns the key for sorting a list: the last day's devices first, and then by their failures.
+    /// Returns the key for sorting a list of devices: those seen in the last day come first, and then the number of
+    /// failures decides.
     pub fn rank(&self) -> impl Ord + use<> {
         let silent_for = self.last_seen_seconds_ago;
         (silent_for > ACTIVE_FOR.as_secs(), Reverse(self.certain_failures()), silent_for)
@@ -201,7 +203,7 @@ impl Offender {
         self.passwords.saturating_sub(self.unchecked_passwords)
     }
 
-    /// Returns the number of different passwords, without one that may be the right one.
+    /// Returns the number of different passwords that the device has sent, not counting one that may be correct.
     pub fn other_passwords(&self) -> u32 {
         self.passwords.saturating_sub(self.unchecked_passwords.min(1))
     }
@@ -212,7 +214,8 @@ impl Offender {
     }
 
     pub(super) fn repetitions(&self) -> u64 {
-        // A bind at a locked account may have the correct password, unless the only password has been found incorrect.
+        // A bind to a locked account may have had the correct password, unless the device has sent only one password
+        // and the directory has found it incorrect.
         let unchecked = if self.passwords == 1 && self.unchecked_passwords == 0 { 0 } else { self.locked_or_disabled };
         let wrong_binds = self.certain_failures().saturating_sub(self.throttled).saturating_sub(unchecked);
         // If the number of passwords is not known, assume one incorrect password.
@@ -233,8 +236,8 @@ impl Offender {
         u64::from(self.other_passwords()) > u64::from(FEW_PASSWORDS) + over_time
     }
 
-    /// Returns true if one password is repeated more often than all guesses together. The password count is exact only
-    /// for small numbers.
+    /// Returns true if one password is repeated more often than all guesses together, which indicates a device with an
+    /// old password. The password count is exact only for small numbers.
     pub(crate) fn has_device_among_guesses(&self) -> bool {
         self.passwords <= PasswordCounter::EXACT_UP_TO && self.repetitions() > u64::from(self.passwords)
     }
@@ -279,7 +282,7 @@ pub struct Offenders {
 }
 
 impl Offenders {
-    /// Returns true if the list was cut before all old passwords and guesses were in it.
+    /// Returns true if the list was truncated and may omit devices that send old passwords or guesses.
     pub fn may_lack_devices(&self) -> bool {
         self.truncated && !self.lacks_only_typing_errors
     }

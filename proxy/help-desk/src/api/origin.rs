@@ -11,27 +11,29 @@ pub(crate) const STORED_PASSWORD_TRIES: u64 = 5;
 /// The maximum number of addresses that are listed.
 const MAX_ADDRESSES: usize = 3;
 
-/// A group of offender entries of one account.
+/// A group of one account's entries in the list of failing devices, such as all addresses of one phone.
 #[derive(Clone, Debug)]
 pub struct Origin<'a> {
-    /// The newest first; never empty.
+    /// The group's entries, the newest first. Never empty.
     entries: Vec<&'a Offender>,
     total: Offender,
 }
 
 impl<'a> Origin<'a> {
-    /// Joins the addresses that send the same wrong password under one name. Places with different names in the
-    /// configuration stay apart, because the phone at the mail server and the laptop at the VPN have the same old password.
+    /// Groups the addresses that send the same wrong password under one name. Sources with different names in the
+    /// configuration stay apart, because the phone at the mail server and the laptop at the VPN have the same old
+    /// password.
     pub fn by_password(entries: impl IntoIterator<Item = &'a Offender>) -> Vec<Self> {
         Self::joined(entries, share_password)
     }
 
-    /// Also joins the names that come from one source.
+    /// Groups the addresses that send the same incorrect password, and the bind names that come from one source.
     pub fn by_source(entries: impl IntoIterator<Item = &'a Offender>) -> Vec<Self> {
         Self::joined(entries, is_same_source)
     }
 
-    /// Also joins all addresses of a named place.
+    /// Groups the entries that have the same source or the same incorrect password, and all addresses that have the
+    /// same name in the configuration.
     pub fn by_place(entries: impl IntoIterator<Item = &'a Offender>) -> Vec<Self> {
         Self::joined(entries, |one, other| {
             is_same_source(one, other) || (one.source_name.is_some() && one.source_name == other.source_name)
@@ -108,7 +110,8 @@ impl<'a> Origin<'a> {
     }
 }
 
-/// A sketch of many guesses seems to contain every password, so an attacker is never grouped with Alice's phone.
+/// Returns true if two entries seem to have sent the same password. The password bitmap of a source with many guesses
+/// seems to contain every password, so an attacker is never grouped with Alice's phone.
 fn share_password(one: &Offender, other: &Offender) -> bool {
     one.wrong_password_bits.overlaps(other.wrong_password_bits)
         && (&one.short_hash, &one.source_name) == (&other.short_hash, &other.source_name)

@@ -10,18 +10,19 @@ use super::offenders::Offenders;
 pub struct Report {
     /// The number of days that were asked for. The last one is today.
     pub days: u32,
-    /// The start of the counts, if it was later than that of the first day (RFC 3339, UTC). In a cluster, the time since
-    /// which all members that answered have counted.
+    /// The time at which counting began, if that was after the start of the first requested day (RFC 3339, UTC). In a
+    /// cluster, the time since which all members that answered have counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted_since: Option<String>,
-    /// True if the counts of lockouts, and of correct passwords in shadow mode, are lower bounds: a table was full, or
-    /// not all members share their counts.
+    /// True if the counts of lockouts, and of correct passwords that shadow mode would have rejected, are only lower
+    /// bounds. That happens if a table was full, or not all members share their counts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
     pub total: DayReport,
     /// One entry for each day on which something was counted, the oldest first.
     pub by_day: Vec<DayReport>,
-    /// The comparison with the directory's answers. Missing if no listener is in shadow mode.
+    /// The comparison of shadow mode's decisions with the directory's answers. Missing if no listener is in shadow
+    /// mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shadow: Option<ShadowReport>,
     /// The devices that sent incorrect passwords on these days. Each device's counts start at its first bind.
@@ -57,7 +58,7 @@ fn is_zero(count: &u64) -> bool {
 #[serde(rename_all = "camelCase")]
 pub struct ShadowReport {
     pub listeners: Vec<String>,
-    /// The start of shadow mode, if it was later than that of the counts (RFC 3339, UTC).
+    /// The start of shadow mode, if it was after counting began (RFC 3339, UTC).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
     /// All failed binds.

@@ -5,7 +5,7 @@ use serde::Serialize;
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SearchExplanation {
-    /// `None` if the search always goes to the directory.
+    /// What causes the answer to this search to be cached. `None` if the search always goes to the directory.
     pub cached_by: Option<CachedBy>,
     pub passed_over: Vec<PassedOver>,
 }
@@ -17,7 +17,7 @@ pub struct CachedBy {
     pub ttl_seconds: u32,
     #[serde(rename = "negativeTTLSeconds")]
     pub negative_ttl_seconds: u32,
-    /// `None` if every write removes the answer.
+    /// The subtrees in which a write removes the cached answer. `None` if every write removes it.
     pub depends_on: Option<Vec<String>>,
 }
 

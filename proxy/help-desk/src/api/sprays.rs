@@ -4,8 +4,8 @@ use bindproxy_config::SprayingMode;
 use bindproxy_core::store::ApplicationId;
 use serde::{Deserialize, Serialize};
 
-/// The sprayed passwords, and the accounts that use one. Each member counts for itself, so a password or a hit is
-/// listed for every member that has seen it.
+/// The sprayed passwords, and the accounts that use one. Each member counts for itself, so a sprayed password or a
+/// successful login with one is listed for every member that has seen it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SprayReport {
@@ -21,7 +21,7 @@ pub struct SprayReport {
     /// These logins must not appear on the status page. A viewer could try `Winter2026!` for a few names until it
     /// counts as sprayed, and then read on the page who logs in with it.
     pub hits: Vec<SprayHit>,
-    /// True if there are more passwords or hits than listed.
+    /// True if there are more sprayed passwords, or more successful logins with them, than listed.
     pub truncated: bool,
     /// Node names of the members that answered.
     pub answered: Vec<String>,
@@ -42,7 +42,7 @@ pub struct SprayedPassword {
     pub refused: u64,
     /// The address of the latest bind.
     pub source: String,
-    /// The name of its application, or else its name in `sources`.
+    /// The name of the source's application, or else the source's name in the `sources` option.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
     /// True if `source_name` is one of `applications`.
@@ -55,7 +55,7 @@ pub struct SprayedPassword {
     pub last_seen_seconds_ago: u64,
 }
 
-/// The binds of one name from one address in which a sprayed password was right.
+/// The successful binds of one name from one address with a sprayed password.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SprayHit {
@@ -66,7 +66,7 @@ pub struct SprayHit {
     pub password: u64,
     pub binds: u64,
     pub source: String,
-    /// The name of its application, or else its name in `sources`.
+    /// The name of the source's application, or else the source's name in the `sources` option.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source_name: Option<String>,
     /// True if `source_name` is one of `applications`.

@@ -44,7 +44,7 @@ pub struct StatusReport {
     /// Observations that may be harmless, such as a login without a visible entry.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Whether an old password can lock an account, at the worst server.
+    /// Whether an old password can lock an account, at the least protected server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lockout: Option<bindproxy_status::Safety>,
     /// Binds since the process started.
@@ -62,14 +62,15 @@ pub struct CacheReport {
     pub entries: u64,
     /// The maximum number of entries in the cache, which is also the maximum number of names.
     pub capacity: u64,
-    /// The number of names with facts other than failures, such as their last correct password.
+    /// The number of names for which the cache stores something other than failures, such as their last correct
+    /// password.
     pub names: u64,
-    /// Absent without `directory`.
+    /// The size of the per-account event records. Absent if `directory` is not configured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account_records: Option<AccountRecords>,
 }
 
-/// The size of the accounts' records.
+/// The size of the records that hold each account's logins, failures, and other events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccountRecords {
@@ -103,7 +104,8 @@ pub struct UpstreamReport {
     /// Connections that several sessions use.
     #[serde(default)]
     pub shared: u64,
-    /// The sessions that use shared connections. A session may move between the connections of its identity.
+    /// The sessions that use shared connections. A session may move between the connections that are bound as its
+    /// identity.
     #[serde(default)]
     pub shared_sessions: u64,
     /// The last error. Cleared when a server that was down is up again. With `discover`: what is wrong with the last
@@ -120,9 +122,9 @@ pub struct EndpointReport {
     /// Host and port.
     pub address: String,
     pub up: bool,
-    /// The weight of the SRV record, or 0.
+    /// The priority of the SRV record, or 0.
     pub priority: u16,
-    /// The weight of the SRV record, or 0.
+    /// The priority of the SRV record, or 0.
     pub weight: u16,
     /// Open connections, used and idle.
     pub connections: u32,

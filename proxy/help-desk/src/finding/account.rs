@@ -22,7 +22,7 @@ pub enum Account {
     Down,
     /// The directory was asked, but has not shown the account.
     Hidden {
-        /// A block that began while the account could still be read.
+        /// A block of the account's sources after too many guesses, which began while the account could still be read.
         block: Option<BlockReport>,
     },
     /// The directory was not asked, because the configuration has no `directory`.
@@ -40,7 +40,7 @@ pub struct Protection {
 }
 
 impl Account {
-    /// Creates the evidence of a single server.
+    /// Creates the account's state from the report of a single server.
     pub fn of(report: AccountReport) -> Self {
         Self::Read { reports: vec![report], unread: Vec::new() }
     }
@@ -85,7 +85,7 @@ impl Account {
         has(false) && !has(true)
     }
 
-    /// Returns true if every server was read, and would show a lock.
+    /// Returns true if the account was read at every server, and each server would reveal a lockout.
     pub(super) fn shows_locks(&self) -> bool {
         matches!(self, Self::Read { reports, unread } if unread.is_empty() && reports.iter().all(|it| !it.lock_hidden))
     }
@@ -96,7 +96,7 @@ impl Account {
 }
 
 impl Protection {
-    /// Evaluates the account with the same judge that decides real binds.
+    /// Evaluates the account with the same code that decides real binds.
     pub fn of(account: &AccountView<'_>) -> Self {
         let forecast = account.forecast();
         let throttled = match forecast.unknown.now {
@@ -110,11 +110,12 @@ impl Protection {
     }
 }
 
-/// Returns true if a user may be typing passwords. Reserving the last attempt for the user is no obstacle while only
-/// devices fail, or while the user can log in with the password of the last login.
+/// Returns true if a user may be typing passwords. Soft lockout reserves the account's last attempt for the user. That
+/// is not reported as an obstacle while only devices fail, or while the user can log in with the password of the last
+/// login.
 fn may_be_typing(record: &Record) -> bool {
     match record.last_success() {
-        // The record dates a success one tick after its bind was sent.
+        // The account's record stores a success with a time one tick after its bind was sent.
         Some(at) => record.throttled().any(|held| held.at.next() >= at && !held.presented.is_stale),
         None => record.attempts_since_success().any(|presented| !presented.is_stale),
     }
@@ -123,7 +124,7 @@ fn may_be_typing(record: &Record) -> bool {
 fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
     let remedy = |it: Outlook| if it.after_flush.is_sent_by_second_try() { Remedy::Flush } else { Remedy::ResetCount };
     let unrefuted = forecast.refused_candidates().filter(|it| !it.has_failed_since_change);
-    // A password that worked until the change, and has failed since, is simply the old one.
+    // A password that worked until the password change, and has failed since, is simply the old one.
     let failed = || {
         forecast.refused_candidates().filter(|it| it.has_failed_since_change && it.accepted != Accepted::BeforeChange)
     };

@@ -1,4 +1,4 @@
-//! Describes that the guess limit has blocked some or all sources for an account.
+//! Describes in words that some or all sources are blocked for an account after too many guesses.
 
 use std::net::Ipv6Addr;
 
@@ -54,7 +54,7 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Returns the beginning of the sentence, if the sentence is about a block.
+    /// Returns the beginning of the diagnosis sentence, if that sentence is about blocked sources.
     pub fn headline(&self, who: &str) -> Option<String> {
         self.account.block().filter(|_| !self.is_refused_by_directory()).map(|block| block.headline(who))
     }

@@ -14,7 +14,7 @@ use crate::api::{AccountReport, Offender, SourceKey};
 pub(super) enum Seen<'a> {
     Guesses(Guessing<'a>),
     OldPassword(OldPasswords<'a>),
-    /// Too few failures to identify a cause. Holds the seconds since the last one.
+    /// Too few failures to identify a cause. Holds the seconds since the last failure.
     Few(u64),
     Nothing(&'a Coverage),
 }
@@ -24,7 +24,7 @@ pub(super) enum Seen<'a> {
 pub(super) struct Guessing<'a> {
     /// The time since the last guess, if the guessing has ended.
     pub(super) ended_seconds_ago: Option<u64>,
-    /// The devices that repeat an old password meanwhile. There may be none.
+    /// The devices that repeat an old password during the guessing. There may be none.
     pub(super) old: OldPasswords<'a>,
 }
 
@@ -38,7 +38,8 @@ pub(super) enum Cause<'a> {
     OldPassword(OldPasswords<'a>),
     /// An old password has caused some of the failures, and the others bypassed the proxy.
     OldPasswordAndElsewhere(OldPasswords<'a>),
-    /// Enough logins were refused around the moment of the lock, and the lock hides whether their passwords were wrong.
+    /// Enough logins to explain the lockout were rejected around the moment it began, but the lockout hides whether
+    /// their passwords were incorrect.
     RefusedAtLock,
     /// Some failures passed through the proxy, but too few to cause the lockout.
     TooFew,
@@ -47,7 +48,7 @@ pub(super) enum Cause<'a> {
     Elsewhere {
         has_later_ones: bool,
     },
-    /// Too few failures are known, and the record does not cover the time in question.
+    /// Too few failures are known, and the proxy's record does not cover the period that led to the lockout.
     Unknown(&'a Coverage),
 }
 
@@ -90,8 +91,9 @@ impl Failures {
         let Recent { devices, remembered, .. } = &recent;
         let of_devices: u64 = devices.iter().copied().map(Offender::checked_failures).sum();
         let passed = of_devices.max(remembered.iter().map(|password| u64::from(password.failures)).sum());
-        // Alice mistyped at the webmail last week, and tries it three times now that the Wi-Fi has locked her out. The
-        // webmail's total would explain the lock, but none of it is among the failures that the directory counts.
+        // Alice mistyped at the webmail last week, and tries it three times now that failures on the Wi-Fi have locked
+        // her out. The webmail's total number of failures would explain the lockout, but none of them is among the
+        // failures that the directory counts.
         let forwarded = external_failures::forwarded(self, &period);
         let passed = passed.min(forwarded);
         let needed = u64::from(failures_needed(lock));
@@ -108,7 +110,7 @@ impl Failures {
             Cause::RefusedAtLock
         } else if !period.is_covered_by(&self.coverage) {
             // In shadow mode, the cache has only the first failure of Alice's phone. The later ones were lost with a
-            // member's device table.
+            // member's table of failing devices.
             Cause::Unknown(&self.coverage)
         } else if forwarded + MIN_EXTERNAL_FAILURES <= needed && passed > 0 && senders(&old).any(has_failed_in_period) {
             Cause::OldPasswordAndElsewhere(old)

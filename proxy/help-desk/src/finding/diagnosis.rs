@@ -1,4 +1,4 @@
-//! Draws the conclusion from the evidence.
+//! Concludes from the account's state and its failures why a user can or cannot log in.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use crate::api::{AccountReport, Finding, Offender, Refusals, Remedy, Throttled};
 pub struct Diagnosis<'a> {
     pub account: &'a Account,
     pub(super) failed: &'a Failures,
-    /// The diagnosis for a source that is not blocked.
+    /// The diagnosis for logins from a source that is not blocked.
     pub(super) case: Case<'a>,
     pub refusals: Refusals,
     /// Set if some failures seem to have bypassed the proxy.
     pub(super) external: Option<ExternalFailures<'a>>,
     pub(super) may_lack_repeats: bool,
-    /// The directory's last answer to a bind. Set only if no account read provides better information.
+    /// The directory's last answer to a bind. Set only if no read of the account's state provides better information.
     pub(super) last_answer: Option<LastAnswer>,
 }
 
@@ -62,7 +62,7 @@ pub(super) enum Unknown<'a> {
 }
 
 impl Unknown<'_> {
-    /// Returns true if no server has shown the account.
+    /// Returns true if no server has returned the account's state.
     pub(super) fn lacks_account(self) -> bool {
         match self {
             Self::Hidden | Self::Silent | Self::NotConfigured | Self::Nameless => true,
@@ -72,8 +72,8 @@ impl Unknown<'_> {
 }
 
 impl<'a> Case<'a> {
-    /// Returns the most severe state that any server reports. A spare server's report counts for lockouts, but not for
-    /// throttling.
+    /// Returns the most severe state that any server reports. The report of a spare server, which does not get the next
+    /// password, counts for lockouts, but not for throttling.
     fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let unknown = |why| Self::Unknown(why, failed.seen());
         let (reports, unread) = match account {
@@ -145,7 +145,7 @@ impl<'a> Diagnosis<'a> {
         Self { case: Case::Unknown(Unknown::Silent, self.failed.seen()), ..self }
     }
 
-    /// Records that a password may have been repeated without the repetition being recorded.
+    /// Notes that a device may have repeated a password without the proxy recording the repetition.
     #[must_use]
     pub fn with_lost_repeats(self) -> Self {
         Self { may_lack_repeats: true, ..self }
@@ -158,7 +158,8 @@ impl<'a> Diagnosis<'a> {
         let last_answer = LastAnswer::of(obstacle, age);
         match &self.case {
             Case::Unknown(unknown, _) if unknown.lacks_account() => Self { last_answer, ..self },
-            // The read shows that Alice may log in only at some hosts, but not whether the proxy's host is among them.
+            // The account's state shows that Alice may log in only at some hosts, but not whether the proxy's host is
+            // among them.
             Case::Unknown(..) if obstacle != Obstacle::Locked => Self { last_answer, ..self },
             Case::Open(_) if matches!(obstacle, Obstacle::Idle | Obstacle::Restricted | Obstacle::Unknown) => {
                 let unsure = Unknown::Unsure("the entry does not show whether that is still the case");
@@ -168,7 +169,7 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns all devices, with a mark on those that have caused the lock.
+    /// Returns all devices, with `caused_lock` set on those that have caused the lockout.
     pub fn devices(&self) -> Vec<Offender> {
         let causes = match &self.case {
             Case::Locked(lock, cause) => self.failed.sources_of_lock(lock, cause, self.account.has_one_server()),
@@ -183,8 +184,8 @@ impl<'a> Diagnosis<'a> {
         self.failed.last_login.is_some() && !self.refusals.is_last_login_refused
     }
 
-    /// Records that a sprayed password was rejected for the account. A condition that rejects every password still
-    /// takes precedence as the finding.
+    /// Records that a sprayed password was rejected for the account. If another condition rejects every password, that
+    /// condition is still reported as the reason.
     #[must_use]
     pub fn after_spray_refusal(self) -> Self {
         match self.case {
@@ -193,8 +194,8 @@ impl<'a> Diagnosis<'a> {
         }
     }
 
-    /// Returns true if the correct password would be rejected without the proxy too. This takes precedence over a
-    /// block.
+    /// Returns true if the correct password would be rejected without the proxy too. That is reported in preference to
+    /// a blocked source.
     pub(super) fn is_refused_by_directory(&self) -> bool {
         match self.case {
             Case::Locked(..) | Case::LockedOrDisabled(_) | Case::Missing | Case::Down => true,

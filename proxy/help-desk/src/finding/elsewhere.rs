@@ -7,7 +7,8 @@ use crate::api::{Elsewhere, Place, Product};
 use crate::words::{counted, number};
 
 impl Diagnosis<'_> {
-    /// Returns the numbers behind the sentence, if the directory has counted failures that no member knows of.
+    /// Returns the directory's and the proxy's failure counts, if the directory has counted failures that no member
+    /// knows of.
     pub fn elsewhere(&self, places: &[Place]) -> Option<Elsewhere> {
         let external = self.external?;
         Some(Elsewhere {

@@ -12,12 +12,13 @@ use crate::api::{AccountReport, Offender};
 
 /// A single unexplained failure is probably just a typo.
 pub(super) const MIN_EXTERNAL_FAILURES: u64 = 2;
-/// The history of an account has every failure that is at most this old, ...
+/// The proxy's history of an account has every failure up to this age, unless too many other incorrect passwords have
+/// evicted it.
 const HISTORY_MAX_AGE: Duration = Duration::from_secs(86_400);
-/// ... unless more than this many incorrect passwords have displaced it.
+/// A failure is evicted from an account's history when there are more than this many incorrect passwords.
 const HISTORY_PASSWORDS: usize = 8;
 
-/// Proof that the directory has counted clearly more failures than the members know of.
+/// Evidence that the directory has counted clearly more failures than the members know of.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExternalFailures<'a> {
     pub(super) counter: Counter,
@@ -30,7 +31,7 @@ pub(super) struct ExternalFailures<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Counter {
     Exactly(u32),
-    /// Another server did not show its counter, or was not asked.
+    /// A lower bound, because another server did not show its failure count, or was not asked.
     AtLeast(u32),
     /// The account is locked, and no server shows its counter.
     Hidden,
@@ -41,7 +42,8 @@ pub(super) enum Counter {
 impl<'a> ExternalFailures<'a> {
     pub(super) fn of(account: &Account, failed: &'a Failures) -> Option<Self> {
         let Account::Read { reports, unread } = account else { return None };
-        // The counters are never added up: replicas copy them, and the PDC emulator of Active Directory has the sum.
+        // The servers' failure counts are never added up: replicas copy them, and the PDC emulator of Active Directory
+        // has the sum.
         let highest = reports.iter().max_by_key(|report| {
             (report.failures, report.locked, report.failures_within_seconds.unwrap_or(u64::MAX))
         })?;
@@ -78,8 +80,8 @@ impl<'a> Period<'a> {
         let by_directory = report.failures_within_seconds.filter(|_| !report.server.is_clock_unknown);
         let by_directory =
             by_directory.map(|seconds| Duration::from_secs(seconds.saturating_add(CLOCKS_DIFFER_SECONDS + 1)));
-        // A login resets only the counter of the server that it reaches, and one address may lead to several. It has
-        // evidently not reset a counter whose last failure is older.
+        // A login resets the failure count only at the server that it reaches, and one address may lead to several
+        // servers. If a server still counts a failure from before the login, the login has not reset its count.
         let has_reset = |login: &Duration| {
             let last_failure = report.last_failure_seconds_ago.unwrap_or_default();
             has_one_server && last_failure <= login.as_secs().saturating_add(CLOCKS_DIFFER_SECONDS)
@@ -90,7 +92,7 @@ impl<'a> Period<'a> {
         Self { max_age, lock: Some(report).filter(|report| report.locked), may_have_fresh_failure }
     }
 
-    /// Returns true if the device tables reach back to the beginning of this period.
+    /// Returns true if the members' tables of failing devices reach back to the beginning of this period.
     pub(super) fn is_covered_by(&self, coverage: &Coverage) -> bool {
         matches!(coverage, Coverage::Exact(covered) if self.max_age <= *covered)
     }
@@ -112,8 +114,8 @@ impl<'a> Period<'a> {
 
 /// Returns how many of the failures of this period the members may have forwarded.
 ///
-/// Each kind of evidence has a blind spot, so the highest number wins: the history has each password once, a flush
-/// empties the cache, and a crash empties the tables of devices.
+/// Each kind of evidence has a blind spot, so the highest number wins: the account's history has each password only
+/// once, a flush empties the cache, and a crash empties the tables of devices.
 pub(super) fn forwarded(failed: &Failures, period: &Period<'_>) -> u64 {
     let by_history = failed.history.refused.iter().filter(|age| period.contains(**age)).count() as u64;
     let dated = by_history.max(by_cache(failed, period));
@@ -136,10 +138,10 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
     let is_quiet = !has_dated_failure && history_covers(failed, period);
     let is_new = |device: &Offender| device.first_seen_seconds_ago < period.max_age.as_secs();
     // A failure that another member forwarded a moment ago is in that member's device table, but may not have reached
-    // this history yet.
+    // this member's history of the account yet.
     let is_fresh =
         |device: &Offender| period.may_have_fresh_failure && device.last_seen_seconds_ago <= CLOCKS_DIFFER_SECONDS;
-    // Shadow mode forwards every attempt of a phone, but only the first is in the history.
+    // Shadow mode forwards every attempt of a phone, but only the first is in the account's history.
     let is_undated = |device: &Offender| device.is_in_shadow || is_new(device) || is_fresh(device);
     let may_count = |device: &&Offender| period.overlaps(device) && (!is_quiet || is_undated(device));
     let active = failed.devices.iter().filter(may_count);
@@ -151,15 +153,15 @@ fn by_devices(failed: &Failures, period: &Period<'_>, has_dated_failure: bool) -
     of_active.min(of_all.saturating_sub(outside.count() as u64))
 }
 
-/// Returns true if a failure that was forwarded in this period would be in the history.
+/// Returns true if a failure that was forwarded in this period would be in the account's history.
 fn history_covers(failed: &Failures, period: &Period<'_>) -> bool {
     let refused = &failed.history.refused;
     // A member that has not answered may have forwarded the failure.
     if matches!(failed.coverage, Coverage::Untold(_)) {
         return false;
     }
-    // If an account read fails, an attempt at the locked account is mistaken for a failure, and replaces the earlier
-    // failure of the same password.
+    // If the account's state cannot be read, an attempt during the lockout is mistaken for a counted failure. In the
+    // account's history, it then replaces the earlier failure of the same password.
     let may_have_replaced = refused.iter().any(|age| period.is_after_lock(age.as_secs()));
     if may_have_replaced || failed.history.refused_at_lock.is_some_and(|age| age < period.max_age) {
         return false;

@@ -14,9 +14,11 @@ pub(super) const CLOCKS_DIFFER_SECONDS: u64 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failures {
-    /// From the device tables, which are emptied by a crash, and in which busier devices evict others.
+    /// The failing devices, from the members' device tables. A crash empties these tables, and busier devices evict
+    /// others from them.
     pub devices: Vec<Offender>,
-    /// From the cache, which survives crashes and eviction of devices, but does not identify devices.
+    /// The incorrect passwords in the cache. The cache survives crashes and the eviction of devices, but does not
+    /// identify devices.
     pub remembered: Vec<WrongPassword>,
     /// The time since the last login, if its password is still known-good.
     pub last_login: Option<Duration>,
@@ -25,8 +27,9 @@ pub struct Failures {
 }
 
 impl Failures {
-    /// Returns true if an incorrect password is older than the device tables, and the tables are less than a day old.
-    /// After a crash, Alice's phone looks like a single typo until its next attempt.
+    /// Returns true if repetitions of a password may be unrecorded: it failed before the tables of failing devices
+    /// began, and those tables are less than a day old. After a crash, Alice's phone looks like a single typo until its
+    /// next attempt.
     pub(super) fn may_lack_repeats(&self) -> bool {
         match self.coverage {
             Coverage::Exact(covered) => {
@@ -37,8 +40,8 @@ impl Failures {
         }
     }
 
-    /// The age is in whole seconds. Within the first second, the password counts as older than the tables if no device
-    /// has sent it.
+    /// Returns true if the password failed before the period that the tables of failing devices cover. Ages are in
+    /// whole seconds, so if they are equal, the password counts as older only if no device is listed.
     fn is_older_than(&self, covered: Duration, password: &WrongPassword) -> bool {
         password.age_seconds > covered.as_secs()
             || (password.age_seconds == covered.as_secs() && self.devices.is_empty())
@@ -104,7 +107,7 @@ pub enum Coverage {
 }
 
 impl Coverage {
-    /// Explains why the device tables may lack a failure.
+    /// Explains why the members' tables of failing devices may lack a failure.
     pub(super) fn gap(&self) -> String {
         match self {
             Self::Exact(time) => format!("bindproxy has a full record of only the last {}", length(time.as_secs())),
@@ -114,8 +117,8 @@ impl Coverage {
     }
 }
 
-/// Returns the failure count, or else the lockout threshold. Failures stop counting after the observation window, which
-/// a lockout may outlast.
+/// Returns how many failures it took to lock the account: its failure count, or else the lockout threshold. Failures
+/// stop counting after the observation window, which a lockout may outlast.
 pub(super) fn failures_needed(report: &AccountReport) -> u32 {
     Some(report.failures).filter(|failures| *failures > 0).or(report.max_failures).unwrap_or(2)
 }

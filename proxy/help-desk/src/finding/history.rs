@@ -1,4 +1,5 @@
-//! The evidence from the record of an account, which all members share and a flush does not erase.
+//! The evidence from the proxy's record of an account's logins and failures. All members share that record, and a flush
+//! does not erase it.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub struct History {
 pub struct ThrottledPassword {
     /// The time since the password's last attempt.
     pub age: Duration,
-    /// Stops growing at 255.
+    /// How often the password was tried. Stops growing at 255.
     pub tries: u8,
     /// True if the password is from before the last password change.
     pub is_stale: bool,
@@ -43,7 +44,7 @@ impl History {
         Self {
             refused: record.failures().map(|(at, _)| now.since(at)).collect(),
             refused_at_lock: record.refused_at_lock().map(|at| now.since(at)),
-            // The record dates a success one tick after its bind was sent.
+            // The account's record stores a success with a time one tick after its bind was sent.
             last_success: record.last_success().map(|at| now.next().since(at)),
             throttled: throttled.collect(),
         }

@@ -1,7 +1,7 @@
 //! The reasons why somebody can or cannot log in. The page, `explain` and the kubectl plugin show the same sentences.
 //!
 //! A sentence needs evidence: a [`Diagnosis`] is made only from an [`Account`] and its [`Failures`], and each of them
-//! also says what it does not know. Pure.
+//! also says what it does not know. This module does no I/O.
 
 mod account;
 mod block;

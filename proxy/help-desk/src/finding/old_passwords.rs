@@ -3,7 +3,7 @@
 use super::repeats::{OldPassword, OldPasswords};
 use crate::api::Offender;
 
-/// The maximum number of devices that each get a separate step.
+/// The maximum number of devices that each get a separate step in the advice for the help desk.
 pub(super) const MAX_STEPS: usize = 5;
 
 pub(super) fn still_sending(old: &OldPasswords<'_>) -> String {

@@ -14,18 +14,19 @@ const MAX_STORED_PASSWORDS: u32 = 6;
 /// The devices that repeat a wrong password.
 #[derive(Clone, Debug)]
 pub(super) struct OldPasswords<'a> {
-    /// The estimated number of devices: one for each password, and at least one for each place.
+    /// The estimated number of devices: one for each password, and at least one for each source.
     pub(super) devices: u32,
     pub(super) places: Vec<OldPassword<'a>>,
-    /// True if the cache has more old passwords than these places account for.
+    /// True if the cache has more old passwords than the known sources account for.
     pub(super) has_unknown_place: bool,
 }
 
-/// A place behind which devices repeat a wrong password.
+/// A source, such as a mail server, behind which devices repeat an incorrect password.
 #[derive(Clone, Debug)]
 pub(super) struct OldPassword<'a> {
     pub(super) origin: Origin<'a>,
-    /// Alice's phone, tablet and laptop may each send a token of their own through the mail server.
+    /// The number of devices behind this source. Alice's phone, tablet and laptop may each send a token of their own
+    /// through the mail server.
     pub(super) devices: u32,
 }
 
@@ -70,9 +71,9 @@ impl<'a> Recent<'a> {
     /// The cache shows whether there is an old password, and the device tables add where it comes from. The tables
     /// alone decide only when the cache does not count the attempts: in shadow mode, and after a flush.
     pub(super) fn old_passwords(&self) -> OldPasswords<'a> {
-        // Suppose that Alice's phone has tried twice, and a full table has evicted it. The cache then counts more
-        // attempts (its hits and the first failure) than the tables list. Two attempts from one source indicate an old
-        // password, so assume that both came from one source.
+        // Suppose that Alice's phone has tried twice, and the full table of devices has evicted it. The cache then
+        // counts more attempts (its hits and the first failure) than the tables list. Two attempts from one source
+        // indicate an old password, so assume that both came from one source.
         let listed_tries: u64 = self.all.devices.iter().map(Offender::certain_failures).sum();
         let is_old = |password: &&WrongPassword| is_stored(password) || password.hits >= listed_tries.max(1);
         let old: Vec<&WrongPassword> = self.tried().filter(is_old).collect();
@@ -83,8 +84,8 @@ impl<'a> Recent<'a> {
         Self::devices_of(&old, &senders)
     }
 
-    /// Like [`Self::old_passwords`], with more evidence required: an attacker may send each guess twice, and a sketch
-    /// of many guesses seems to contain every password.
+    /// Like [`Self::old_passwords`], with more evidence required: an attacker may send each guess twice, and the
+    /// password bitmap of a source with many guesses seems to contain every password.
     pub(super) fn old_passwords_beside_guesses(&self) -> OldPasswords<'a> {
         let mut old: Vec<&WrongPassword> = self.tried().filter(|password| keeps_coming(password)).collect();
         if most_of_one_name(old.iter().copied()) > MAX_STORED_PASSWORDS {
@@ -103,14 +104,15 @@ impl<'a> Recent<'a> {
         Self::devices_of(&old, &senders)
     }
 
-    /// Returns the time since the last password that no device repeats.
+    /// Returns the time since the last guess, which is a password that no device repeats.
     pub(super) fn last_guess_seconds_ago(&self) -> Option<u64> {
         let wrong = self.tried().filter(|password| !keeps_coming(password));
         let wrong = wrong.map(|password| password.last_try_seconds_ago.unwrap_or(password.age_seconds));
         let throttled = self.all.history.throttled.iter();
         let throttled = throttled.filter(|held| !held.is_stale && u64::from(held.tries) < STORED_PASSWORD_TRIES);
         let dated = wrong.chain(throttled.map(|held| held.age.as_secs())).min();
-        // The last attempt of a source may be that of a phone behind the same mail server.
+        // A source's last attempt need not be a guess: it may come from a phone behind the same mail server as the
+        // attacker.
         let has_device = |device: &Offender| {
             device.has_device_among_guesses()
                 || self
@@ -124,9 +126,10 @@ impl<'a> Recent<'a> {
     fn devices_of(old: &[&WrongPassword], senders: &[Origin<'a>]) -> OldPasswords<'a> {
         let cached = most_of_one_name(old.iter().copied());
         let origins = Origin::by_place(senders.iter().flat_map(Origin::entries).copied());
-        // Each of the other places has at least one device.
+        // Each of the other sources has at least one device.
         let other_places = u32::try_from(origins.len().saturating_sub(1)).unwrap_or(u32::MAX);
-        // The passwords of a place include Alice's typing errors, so the cache limits how many of them are devices.
+        // The passwords from a source include Alice's typos, so the number of old passwords in the cache limits how
+        // many devices are assumed.
         let most = cached.saturating_sub(other_places);
         let place = |origin: Origin<'a>| {
             let of_one_name = origin.entries().iter().filter(|entry| entry.short_hash == origin.total().short_hash);
@@ -151,7 +154,7 @@ impl<'a> Recent<'a> {
 
     /// Returns how many repeatedly sent passwords are cached, and how many are only throttled.
     fn stored(&self) -> (u32, u32) {
-        // A device that has been fixed counts too: the totals of its address still include its old password, which is
+        // A device that has been fixed still counts: the totals of its address still include its old password, which is
         // not a guess.
         let cached = most_of_one_name(self.all.remembered.iter().filter(|password| is_stored(password)));
         let held_often = self.throttled(|held| u64::from(held.tries) >= STORED_PASSWORD_TRIES);

@@ -22,7 +22,7 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Returns the advice for a refused password that is unlikely to be the right one.
+    /// Returns what to do if a rejected password is correct after all, for cases in which that is unlikely.
     pub fn note(&self) -> Option<String> {
         match self.advice_for_right_password()? {
             Advice::Step(_) => None,
@@ -53,8 +53,9 @@ impl Diagnosis<'_> {
         if self.refusals.has_failed_after_login { Advice::Step(text) } else { Advice::Note(text) }
     }
 
-    /// The proxy sees neither the end of a lockout nor a password change, and keeps rejecting the passwords that failed
-    /// before them. But if Alice has logged in since, she has a password that works.
+    /// Without the account's state, the proxy sees neither the end of a lockout nor a password change, and keeps
+    /// rejecting the passwords that failed before them. But if Alice has logged in since, she has a password that
+    /// works.
     fn advice_without_account(&self) -> Option<Advice> {
         let refused = self.failed.remembered.iter().filter(|password| password.is_still_refused);
         let last_failure_seconds_ago = refused.map(|password| password.age_seconds).min()?;

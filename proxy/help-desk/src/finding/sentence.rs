@@ -146,13 +146,14 @@ impl Diagnosis<'_> {
         Some(capitalised(&in_words(cause)))
     }
 
-    /// Returns what to do now, in this order. `places` check passwords without the proxy.
+    /// Returns the steps that the help desk should take, in order. `places` are the systems that check passwords
+    /// without the proxy.
     pub fn next_steps(&self, who: &str, places: &[Place]) -> Vec<String> {
         let Some(block) = self.account.block() else { return self.steps_without_block(who, places) };
         let mut steps = self.steps_of_block(block, &shortened(who));
         if self.is_refused_by_directory() {
-            // The first step for a block is to ask the user, which is also the first step for a lockout caused by
-            // guesses.
+            // The first step for a blocked source is to ask the user, which is also the first step for a lockout caused
+            // by guesses.
             if matches!(self.case, Case::Locked(_, Cause::Guesses)) {
                 steps.remove(0);
             }
@@ -167,7 +168,7 @@ impl Diagnosis<'_> {
         [steps, self.steps_elsewhere(places)].concat()
     }
 
-    /// Returns the command with which one of the steps ends if the account is locked.
+    /// Returns the unlock command if the account is locked. One of the help desk's next steps ends with this command.
     pub fn unlock_command(&self) -> Option<String> {
         self.unlock().map(|unlock| unlock.command)
     }

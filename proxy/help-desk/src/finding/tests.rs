@@ -101,7 +101,7 @@ fn the_sentence_about_an_unlocked_account_describes_its_failures() {
 }
 
 #[test]
-fn guessing_ends_after_a_pause_and_repeated_guesses_are_not_taken_for_devices() {
+fn guessing_is_reported_as_ended_after_a_pause_and_repeated_guesses_are_not_taken_for_devices() {
     let mut failed = failed(&[device(5, 5, 5)], &[1; 5]);
     failed.remembered.iter_mut().for_each(|password| password.hits = 1);
     assert_eq!(sentence(&account(|_| {}), &failed), "Alice can log in. Someone is trying different passwords.");
@@ -128,7 +128,7 @@ fn sending(password: u8, tries: u64, source: &str, place: Option<&str>) -> Offen
 }
 
 #[test]
-fn devices_are_counted_by_password_and_by_named_place() {
+fn devices_are_counted_by_password_and_by_named_source() {
     let (mail, vpn) = (Some("Mail"), Some("VPN"));
     for (devices, expected) in [
         ([(1, None), (1, None)], "Find the device. It connects from 2 addresses: a, b."),
@@ -165,7 +165,7 @@ fn a_cached_password_counts_as_an_old_password_while_it_is_still_being_sent() {
 }
 
 #[test]
-fn a_device_table_that_lost_repeats_does_not_prove_that_nothing_is_wrong() {
+fn if_repeated_passwords_may_be_unrecorded_the_diagnosis_says_that_the_record_is_incomplete() {
     assert_eq!(
         Diagnosis::of(&account(|_| {}), &failed(&[], &[1])).with_lost_repeats().sentence("Alice"),
         "Alice can log in. No old password is known, but bindproxy has a full record of only the last 2 hours."
@@ -173,7 +173,7 @@ fn a_device_table_that_lost_repeats_does_not_prove_that_nothing_is_wrong() {
 }
 
 #[test]
-fn a_record_that_began_after_a_failure_is_reported_as_incomplete() {
+fn a_device_record_that_began_after_a_failure_is_reported_as_incomplete() {
     let young = Failures { coverage: Coverage::Exact(Duration::from_secs(180)), ..failed(&[], &[1]) };
     let gap = "bindproxy has a full record of only the last 3 minutes.";
     assert_eq!(sentence(&account(|_| {}), &young), format!("Alice can log in. No old password is known, but {gap}"));
@@ -265,7 +265,7 @@ fn the_sentence_about_a_lockout_names_its_cause() {
 }
 
 #[test]
-fn one_step_ends_with_the_unlock_command_whatever_caused_the_lockout() {
+fn one_help_desk_step_ends_with_the_unlock_command_whatever_caused_the_lockout() {
     const COMMAND: &str = "Unlock-ADAccount -Identity 'CN=Alice'";
     let name = |report: &mut AccountReport| {
         report.server.product = Some(Product::ActiveDirectory);
@@ -345,7 +345,7 @@ fn a_block_names_the_whole_ipv6_network_and_an_application_without_its_address()
 }
 
 #[test]
-fn a_block_is_reported_first_followed_by_the_state_for_other_applications() {
+fn a_blocked_source_is_reported_first_followed_by_the_state_for_other_applications() {
     const BLOCKED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
                            because too many different passwords came from there. Applications at other addresses ";
     let login = Some(Duration::from_secs(HOUR));
@@ -377,7 +377,7 @@ fn a_block_is_reported_first_followed_by_the_state_for_other_applications() {
 }
 
 #[test]
-fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
+fn the_explanation_of_a_blocked_source_never_says_that_the_user_can_log_in() {
     for (block, can_log_in, words) in [
         (block(&[]), Some(false), "Alice cannot log in to any application that uses bindproxy for 23 minutes"),
         (
@@ -386,7 +386,8 @@ fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
             "Alice cannot log in through a or the unix socket or c or 2 more for",
         ),
     ] {
-        // The second server shows a change that the first one lacks, and both count failures that bypassed the proxy.
+        // The second server shows a password change that the first one lacks, and both count failures that bypassed the
+        // proxy.
         let reports = vec![AccountReport { block: Some(block), ..counting(3) }, counting(3)];
         let account = Account::Read { reports, unread: Vec::new() };
         let failed = failed(&[], &[]);
@@ -398,7 +399,7 @@ fn the_explanation_of_a_block_never_says_that_the_user_can_log_in() {
 }
 
 #[test]
-fn a_lockout_is_reported_before_a_block_with_a_note_that_unlocking_keeps_the_block() {
+fn a_lockout_is_reported_before_a_blocked_source_with_a_note_that_unlocking_keeps_the_block() {
     let account = account(|account| {
         lock(account);
         account.block = Some(block(&["a"]));
@@ -458,7 +459,7 @@ fn refused(seconds_ago: &[u64], failed: Failures) -> Failures {
 }
 
 #[test]
-fn known_failures_are_only_the_forwarded_ones_that_the_failure_count_may_include() {
+fn only_forwarded_failures_that_the_directory_may_still_count_are_compared_with_its_count() {
     let old_phone = || Offender { first_seen_seconds_ago: 900 * HOUR, ..device(9_000, 5, 1) };
     let silent = Offender { first_seen_seconds_ago: HOUR, last_seen_seconds_ago: 700, ..device(0, 5, 5) };
     for (why, failed, known) in [
@@ -477,7 +478,7 @@ fn known_failures_are_only_the_forwarded_ones_that_the_failure_count_may_include
 }
 
 #[test]
-fn a_phone_that_retries_after_a_lockout_in_shadow_mode_is_not_reported_as_bypassing() {
+fn a_phone_that_retries_after_a_lockout_in_shadow_mode_is_not_reported_as_bypassing_the_proxy() {
     let phone = Offender { first_seen_seconds_ago: 9 * HOUR, ..device(0, 40, 1) };
     let mut failed = refused(&[8 * HOUR], failed(&[phone], &[]));
     assert_eq!(numbers(&account(lock), &failed), Some((Some(3), 0)));
@@ -486,7 +487,7 @@ fn a_phone_that_retries_after_a_lockout_in_shadow_mode_is_not_reported_as_bypass
 }
 
 #[test]
-fn no_bypass_is_reported_if_a_failure_after_the_lockout_may_have_replaced_earlier_ones() {
+fn failures_are_not_blamed_on_other_systems_if_one_during_the_lockout_may_have_replaced_earlier_ones() {
     let phone = Offender { first_seen_seconds_ago: 9 * HOUR, ..device(0, 40, 1) };
     assert_eq!(numbers(&account(lock), &refused(&[60], failed(&[phone], &[]))), None);
 }
@@ -508,7 +509,7 @@ fn the_highest_failure_count_is_used_and_a_login_resets_it_only_with_a_single_se
 }
 
 #[test]
-fn without_the_pdc_emulator_the_counter_is_only_a_lower_bound() {
+fn without_the_pdc_emulator_the_failure_count_is_only_a_lower_bound() {
     let told = |roles: &[Option<bool>]| {
         let report = |role: &Option<bool>| {
             let mut report = counting(3);
@@ -535,7 +536,7 @@ fn the_cause_of_a_lockout_is_determined_from_the_highest_failure_count() {
 }
 
 #[test]
-fn the_steps_name_the_directory_log_if_no_places_are_configured_or_the_account_is_locked() {
+fn the_advice_names_the_directory_log_if_no_other_systems_are_configured_or_the_account_is_locked() {
     let places = [Place { name: "Wi-Fi".to_owned(), hint: None }];
     let steps = |locked, places: &[Place]| {
         let mut report = AccountReport { locked, ..counting(3) };
@@ -560,7 +561,7 @@ fn the_steps_for_a_temporary_lockout_offer_waiting_until_it_ends() {
 }
 
 #[test]
-fn only_the_sources_whose_failures_caused_a_lock_are_marked() {
+fn only_the_sources_whose_failures_caused_a_lockout_are_flagged_as_its_cause() {
     let earlier = |device| Offender { first_seen_seconds_ago: 9 * HOUR, ..device };
     let right_phone = || from("right", Offender { locked_or_disabled: 9, unchecked_passwords: 1, ..device(0, 9, 1) });
     let old_phone = || from("old", earlier(device(900, 1, 1)));
@@ -587,7 +588,7 @@ fn only_the_sources_whose_failures_caused_a_lock_are_marked() {
 }
 
 #[test]
-fn a_directory_that_was_not_asked_is_not_said_to_be_silent() {
+fn the_diagnosis_says_why_the_directory_was_not_asked_instead_of_blaming_the_directory() {
     for (account, reason) in [(Account::NotConfigured, "`directory` is not set"), (Account::Nameless, "the full name")]
     {
         for failed in [failed(&[], &[]), failed(&[device(9, 1, 1)], &[1]), failed(&[device(0, 5, 5)], &[1; 5])] {
@@ -598,7 +599,7 @@ fn a_directory_that_was_not_asked_is_not_said_to_be_silent() {
 }
 
 #[test]
-fn up_to_six_passwords_that_keep_coming_are_devices() {
+fn up_to_six_often_repeated_passwords_are_attributed_to_devices_and_more_to_guessing() {
     let finding = |passwords, hits: &[u64]| {
         let mut failed = failed(&[device(900, 1, passwords)], &vec![1; hits.len()]);
         failed.remembered.iter_mut().zip(hits).for_each(|(password, hits)| password.hits = *hits);

@@ -35,8 +35,9 @@ impl Unlock {
             return None;
         }
         let (how, command) = match product {
-            // A lockout may exist only on a replica, so a delete would fail at the provider. With delta-syncrepl, a
-            // replica keeps its failures unless the request names them, and one typo would lock the account again.
+            // A lockout may exist only on a replica, so deleting its attribute would fail at the provider. With
+            // delta-syncrepl, a replica keeps its failures unless the request names them, and one typo would lock the
+            // account again.
             Product::OpenLdap => (
                 "with the address of a writable server and credentials with manage access added",
                 ldapmodify(dn, &["replace: pwdAccountLockedTime", "-", "replace: pwdFailureTime"]) + " -e relax",
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn each_command_quotes_the_name_for_every_layer() {
+    fn each_unlock_command_quotes_the_name_for_both_the_shell_and_the_ldap_tool() {
         const DN: &str = r"cn=-a'$(b)\,*";
         for (product, expected) in [
             (Product::OpenLdap, r"printf '%s\n' 'dn: cn=-a'\''$(b)\,*' 'changetype: modify' "),
@@ -250,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_no_command_if_it_could_name_another_account() {
+    fn no_unlock_command_is_offered_if_it_could_name_another_account() {
         for product in PRODUCTS {
             assert_eq!(command(product, &free_ipa_dn("admin\0a")), None);
         }

@@ -4,7 +4,7 @@ use bindproxy_terminal::whole;
 
 use crate::api::{CheckFinding, CheckReport, CheckResult};
 
-/// Formats a line for each finding: `ok`, or `WARN` or `FAIL` with the reason.
+/// Formats a line for each check result: `ok`, or `WARN` or `FAIL` with the reason.
 pub fn check(report: &CheckReport) -> String {
     let line = |finding: &CheckFinding| {
         let sign = match finding.result {

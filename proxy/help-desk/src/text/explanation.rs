@@ -194,7 +194,8 @@ fn with_majority_as_one(nodes: &[NodeExplanation]) -> Vec<NodeExplanation> {
     listed
 }
 
-/// Lists the members' views where they differ: a row for each failure that a member knows, or one row if it knows none.
+/// Lists what the members know about the name, where they differ: a row for each failure that a member knows, or one
+/// row if it knows none.
 fn explained_members(explanation: &Explanation) -> String {
     let views = with_majority_as_one(&explanation.nodes);
     if views.len() == 1 && explanation.nodes.len() > 1 {
@@ -231,7 +232,7 @@ mod tests {
     use crate::api::NodeEntry;
 
     #[test]
-    fn members_are_listed_only_where_they_differ() {
+    fn explain_lists_members_only_where_their_cached_state_differs() {
         let nodes = (0..10).map(|number| NodeExplanation {
             node: format!("wiki-{number}"),
             known_good: true,

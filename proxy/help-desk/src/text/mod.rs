@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_adds_a_column_of_members_and_names_those_that_did_not_answer() {
+    fn in_a_cluster_the_device_list_has_a_column_of_members_and_names_those_that_did_not_answer() {
         let seen =
             Offender { nodes: vec!["corp-0".to_owned(), "corp-1".to_owned()], overcount: 3, ..offender("a", 12) };
         let text = offenders(&Offenders {
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_hint_is_shown_to_its_end() {
+    fn a_long_hint_for_finding_a_device_is_not_truncated() {
         let step = format!("grep {} mail.log", "x".repeat(400));
         assert!(explanation(&Explanation { next_steps: vec![step.clone()], ..Explanation::default() }).contains(&step));
     }

@@ -32,7 +32,7 @@ pub fn offenders(report: &Offenders) -> String {
     text
 }
 
-/// Formats the devices of a report, without the typing errors.
+/// Formats the devices of a report, without the entries that are only typos.
 pub(super) fn devices_to_mend(all: &Offenders) -> String {
     let mut devices = Vec::new();
     for sender in Origin::by_password(&all.offenders) {

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shadow_summary_comes_before_the_table() {
+    fn the_shadow_mode_summary_comes_before_the_table_of_days() {
         let lockouts = Some(ShadowLockouts { total: 41, preventable: 38 });
         let shadow = ShadowReport {
             listeners: vec!["ldap".to_owned()],

@@ -61,7 +61,7 @@ mod tests {
     use crate::api::SprayHit;
 
     #[test]
-    fn a_hit_at_several_members_is_listed_once_and_its_name_is_escaped() {
+    fn a_login_with_a_sprayed_password_at_several_members_is_listed_once_and_its_name_is_escaped() {
         let source_name = Some("Mail server".to_owned());
         let password = SprayedPassword {
             node: "corp-0".to_owned(),

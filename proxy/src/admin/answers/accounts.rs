@@ -19,7 +19,8 @@ use crate::service_account::{ReadError, SearchLimit};
 pub(super) struct Asked {
     pub(super) upstream: String,
     pub(super) state: Result<AccountState, LookupError>,
-    /// False for a spare server. The next password does not go there, so its failure count does not apply.
+    /// True if the next password may go to this server. False for a spare server, whose failure count therefore does
+    /// not apply.
     pub(super) is_next: bool,
 }
 
@@ -68,8 +69,8 @@ pub(super) fn id(asked: &[Asked]) -> Option<AccountId> {
     asked.iter().find_map(|asked| Some(asked.state.as_ref().ok()?.account))
 }
 
-/// Returns the evidence about the account, and each server's part of it. "Not found" means that there is no such
-/// account only after a complete `search`, because a login or a mail address is found in no other way.
+/// Returns the account's combined state, and each server's report. "Not found" means that there is no such account only
+/// if the `search` for the name was complete, because a login or a mail address is found in no other way.
 pub(super) fn evidence(
     lookup: &DirectoryLookup,
     asked: &[Asked],
@@ -106,7 +107,7 @@ pub(super) fn evidence(
     (account, directories)
 }
 
-/// Returns why no server has shown an account: none is up, `directory` is not set, or `otherwise`.
+/// Returns why no server has returned the account's state: none is up, `directory` is not set, or `otherwise`.
 pub(super) fn without_state(lookup: &DirectoryLookup, otherwise: Account) -> Account {
     // A proxy that only relays has no directory that could be down.
     if !lookup.targets.upstreams().is_empty() && lookup.targets.are_all_down() {

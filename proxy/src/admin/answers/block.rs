@@ -1,4 +1,4 @@
-//! Reports the part of a block that can affect a client under the current configuration.
+//! Reports which of an account's blocked sources can still affect a client under the current configuration.
 
 use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::store::Source;
@@ -10,7 +10,7 @@ use crate::config::CacheMode;
 use crate::worker::settings::Settings;
 
 impl Api {
-    /// Returns `None` if the block affects no client.
+    /// Returns `None` if no client can bind from any of the blocked sources.
     pub(super) fn block_report(&self, Block { sources, until, guesses }: Block) -> Option<BlockReport> {
         let settings = self.settings.load();
         let all_sources = sources == BlockedSources::All;
@@ -33,8 +33,9 @@ impl Api {
     }
 }
 
-/// Returns `None` if no bind can have this source. After the webmail has been renamed, the record still has the block
-/// of its former name, but Alice can log in. The same goes for the block of an address once every listener is named.
+/// Returns `None` if no bind can have this source. After the webmail application has been renamed, the account's record
+/// still blocks its former name, but Alice can log in. Likewise, a blocked address no longer matters once every
+/// listener belongs to a named application.
 fn blocked(source: Source, Settings { config, applications, .. }: &Settings) -> Option<BlockedSource> {
     let is_refused_by_listener = config.listeners.iter().enumerate().any(|(position, listener)| {
         applications.of_listener(position) == source.application()

@@ -1,5 +1,5 @@
-//! The binds at one member that were rejected because of a block, a lockout, or an expiry. Part of the member's answer
-//! about devices.
+//! The binds at one member that were rejected because of a blocked source, a lockout, or an expiry. Part of the
+//! member's answer about devices.
 
 use bindproxy_core::stats::obstacles::{BlockedBind, Obstacle};
 use bindproxy_core::store::{ApplicationId, ShortHash};
@@ -23,13 +23,14 @@ pub(super) struct Blocked {
     application: Option<ApplicationId>,
     pub(super) obstacle: Obstacle,
     pub(super) milliseconds_ago: u64,
-    /// Releases up to 0.9.0 do not send this and the next field.
+    /// The number of binds that were rejected because their source was blocked. Releases up to 0.9.0 do not send this
+    /// and the next field.
     #[serde(default)]
     #[serde(rename = "stopped")]
     blocked: u64,
     #[serde(default)]
     uncounted: u64,
-    /// By the cluster's time.
+    /// The cluster time of the last rejection that proved the password correct.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) right_password_at: Option<Tick>,
 }
@@ -55,7 +56,7 @@ pub(super) fn list(gate: &Gate, is_wanted: impl Fn(&BlockedBind) -> bool) -> Vec
 
 impl Blocked {
     /// Adds the blocked binds to their device, but not as failures. Otherwise, the attacker would seem to have gone,
-    /// and the help desk would grant new attempts with a flush.
+    /// and the help desk would flush the account and so give the attacker new attempts.
     pub(super) fn add_to(&self, devices: &mut [Offender], applications: &Applications) {
         let short_hash = ShortHash(self.short_hash).to_string();
         let source = SourceKey::new(applications.name(self.application), &self.source);

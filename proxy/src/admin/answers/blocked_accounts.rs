@@ -19,7 +19,8 @@ use crate::gate::Gate;
 /// The maximum number of listed accounts. Each one costs the directory a search.
 const MAX_LISTED: usize = 25;
 
-/// A block as derived from the account's record alone, without reading the directory.
+/// The blocked sources of an account, as derived from the proxy's record of the account alone, without reading the
+/// directory.
 pub(super) struct AccountBlock {
     pub(super) account: RecordKey,
     pub(super) last_flush: Option<Tick>,
@@ -33,7 +34,8 @@ impl Api {
         LockedAccounts { blocked, more_blocked, unlisted_blocked, ..locked }
     }
 
-    /// Returns `None` if the configuration blocks no source.
+    /// Returns the number of guesses after which a source is blocked, or `None` if the configuration never blocks a
+    /// source.
     pub(super) fn enforced_guess_limit(&self) -> Option<u32> {
         self.settings.load().config.soft_lockout.as_ref()?.guess_limit().filter(|_| self.is_enforcing())
     }
@@ -63,7 +65,8 @@ impl Api {
         LockedAccounts { blocked, more_blocked, unlisted_blocked: unlisted as u64, ..LockedAccounts::default() }
     }
 
-    /// Also returns all accounts that were read. A new password may have ended the block of some of them.
+    /// Returns the accounts that are still blocked, and all accounts that were read. A new password may have ended the
+    /// block of some of the latter.
     async fn read_blocked(&self, names: &BTreeMap<Hex, String>) -> Option<(Vec<BlockedAccount>, Vec<RecordKey>)> {
         if names.is_empty() {
             return None;

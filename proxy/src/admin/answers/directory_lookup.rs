@@ -89,7 +89,8 @@ impl DirectoryLookup {
         self.unless_silent(target, reading, || false).await
     }
 
-    /// Abandons `request` when the server turns out to be silent, unless the request itself `may_block_probe`.
+    /// Abandons `request` when a probe shows that the server does not respond. It keeps waiting if `may_block_probe`
+    /// says that the request itself may be delaying the probe.
     async fn unless_silent<T>(
         &self,
         target: &Target,
@@ -112,7 +113,7 @@ impl DirectoryLookup {
     /// Returns the first upstream that answers, and its answer. `searches` may be called for several directories.
     ///
     /// # Errors
-    /// A human-readable reason why no directory answered.
+    /// The error is a human-readable reason why no directory answered.
     pub(crate) async fn ask(
         &self,
         searches: impl Fn(&People, &Directory) -> Vec<Search>,
@@ -128,7 +129,8 @@ impl DirectoryLookup {
         servers.sort_by_cached_key(|target| !target.state.is_healthy());
         for target in servers {
             let Some(permit) = permits.try_take() else { continue };
-            // A process of Samba answers one request at a time, so the probe may wait behind this very search.
+            // A process of Samba answers one request at a time, so the probe that tests whether the server responds may
+            // wait behind this very search.
             let is_searching_samba = AtomicBool::new(false);
             let searches = |directory: &Directory| {
                 is_searching_samba.store(directory.domain.is_samba, Ordering::Relaxed);
@@ -147,7 +149,8 @@ impl DirectoryLookup {
         Err(problem)
     }
 
-    /// Logs that a search hit a limit, because the auditor has no other way to report that it may miss lockouts.
+    /// Logs that a search hit a limit, because the task that writes audit events has no other way to report that it may
+    /// miss lockouts.
     fn log_limit(&self, upstream: &str, limit: SearchLimit) {
         static LOG: LogThrottle = LogThrottle::every(LOG_LIMIT_EVERY);
         if LOG.is_due(self.dialer.clock.now()) {

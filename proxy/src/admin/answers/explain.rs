@@ -78,7 +78,8 @@ impl Api {
             let report = self.account_report(state, server, last_login);
             AccountReport { block: report.block.map(described), ..report }
         };
-        // A name that has logged in gets a more precise answer.
+        // A name that has logged in does not count as unknown, and gets a more precise explanation than "accounts may
+        // be hidden".
         let is_unknown_name = person.is_none() && accounts::id(&asked).is_none() && last_login.is_none();
         let search = if is_unknown_name { search.unless_hidden(&lookup, first) } else { search };
         let (mut account, directories) = accounts::evidence(&lookup, &asked, report_of, &search);
@@ -173,7 +174,8 @@ impl Api {
         let now = self.shared.gate.time().now();
         let cached = self.shared.gate.cache().explain(NameQuery::Short(short.0), now);
         let query = match &cached {
-            // Ask for the full key: a short hash does not find everything that the other members know about the name.
+            // Ask for the name's full hash: the short hash from the log does not find everything that the other members
+            // know about the name.
             Some(cached) => Query::Explain { keys: vec![Hex(cached.name.0)] },
             None => Query::ExplainShort { short: hash.clone() },
         };
@@ -276,7 +278,8 @@ impl Api {
             report.server.product = Some(Product::Samba);
         }
         report.server.is_pdc_emulator = surveyed.as_ref().and_then(|(directory, _)| {
-            // One address may lead to a different domain controller than the one that the survey reached.
+            // One address may lead to a different domain controller than the one that the proxy reached when it
+            // inspected the directory.
             let met = directory.domain.controller.as_deref()?;
             directory.domain.is_pdc_emulator(state.server.as_deref().unwrap_or(met))
         });
@@ -285,7 +288,7 @@ impl Api {
         report
     }
 
-    /// Returns what the soft lockout does with a name for which no server has shown an account, such as the root DN.
+    /// Returns what the soft lockout does with a name for which no server has returned an account, such as the root DN.
     fn protection_of_name(&self, bases: &[Basis], last_login: Option<Duration>) -> Option<Protection> {
         if bases.iter().any(Basis::has_account) {
             return None;
@@ -294,7 +297,7 @@ impl Api {
         judges.max_by_key(AccountView::spent).as_ref().map(Protection::of)
     }
 
-    /// Collects the keys of an account's names: those under the present hashing key first, because only
+    /// Collects the hashes of an account's names. Those under the current hashing key come first, because only
     /// [`MAX_KEYS`] are looked up.
     fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
@@ -307,7 +310,7 @@ impl Api {
     }
 }
 
-/// The maximum number of keys that are looked up for one account.
+/// The maximum number of name hashes that are looked up for one account.
 const MAX_KEYS: usize = 32;
 
 fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {

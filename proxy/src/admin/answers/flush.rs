@@ -71,8 +71,8 @@ impl Api {
             }
             (Some(_), Some(short)) => {
                 let flushed = here(&self.shared, FlushScope::Short(short.0));
-                // The other members receive a flush as a purge of a full key. If this member does not know the key of
-                // the short hash, it has nothing to send and asks the others, which may know it.
+                // A flush is gossiped with the name's full hash. If this member cannot match the short hash to a full
+                // one, it has nothing to send and asks the other members, which may know it.
                 let unknown = flushed.effects.is_empty();
                 (unknown.then(|| Query::FlushShort { short: short.to_string() }), flushed)
             }
@@ -92,8 +92,8 @@ impl Api {
         if !missing.is_empty() {
             tracing::warn!(?missing, "not every member acknowledged a flush");
         }
-        // A purge is stamped a few milliseconds ahead. If we answered at once, a wrong password that the caller tries
-        // next could still fall under the purge, and would not be cached.
+        // A flush is dated a few milliseconds into the future. If we answered at once, an incorrect password that the
+        // caller tries next could still be covered by the flush, and would not be cached.
         await_purge().await;
         Ok(FlushReport {
             names,
@@ -106,7 +106,7 @@ impl Api {
         })
     }
 
-    /// Also returns a message if no account or failure has exactly this name.
+    /// Returns the bind names to flush, and a message if no account or failure has exactly this name.
     async fn names_to_flush(&self, who: &Pasted) -> Result<(Vec<String>, Option<String>), Unresolved> {
         let subject = self.subject(who).await?;
         let no_match = no_match_message(who, &subject);
@@ -118,8 +118,8 @@ impl Api {
 
     async fn await_members(&self, own: FlushShortReply) -> Answers<FlushShortReply> {
         let gathered = self.peers.gather(None, PEER_FLUSH_TIMEOUT).await;
-        // Without a query, `gather` is a barrier: it waits until each member has processed the facts sent so far, which
-        // include this flush. Members send no counts then, so this member's counts are used instead.
+        // Without a query, `gather` only waits until each member has processed the gossip sent so far, which includes
+        // this flush. Members send no counts then, so this member's counts are used instead.
         let passed = gathered.answers.into_iter().map(|(node, _)| (node, own)).collect();
         Answers { views: passed, missing: gathered.missing }.with_own(&self.node_name, own)
     }

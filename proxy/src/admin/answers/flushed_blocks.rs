@@ -1,4 +1,4 @@
-//! Finds out which blocks a flush has ended, and which remain.
+//! Finds out which sources a flush has unblocked, and which accounts remain blocked.
 //!
 //! Every member has the records of all accounts, so this member's records decide. A flush therefore reports the blocks
 //! that it ended even if the directory is down, or the guesses came through another member.
@@ -18,7 +18,7 @@ const NAMING_TIMEOUT: Duration = Duration::from_secs(4);
 /// that has taken effect would be reported as failed.
 const NAMING_ENDS_AFTER: Duration = Duration::from_secs(13);
 
-/// The blocks that were in force just before a flush.
+/// The blocks of sources that were in force just before a flush.
 pub(super) struct BlocksBefore {
     extra_guesses: u32,
     blocks: Vec<AccountBlock>,
@@ -45,7 +45,7 @@ impl Api {
                 still_blocked += 1;
             } else if record.failures_forgotten_at() != last_flush {
                 hints::describe_block(&mut report, &self.settings.load(), None, "");
-                // A hint needs the user's login, which the record does not have.
+                // A hint for finding the attacker needs the user's login, which the account's record does not have.
                 report.sources.iter_mut().for_each(|source| source.hint = None);
                 result.ended.push(report);
             }

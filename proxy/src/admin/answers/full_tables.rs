@@ -2,7 +2,7 @@
 
 use bindproxy_core::store::Fill;
 
-/// The alerts have the same threshold.
+/// The fill ratio above which `status` warns. The monitoring alerts have the same threshold.
 const NEARLY_FULL: f64 = 0.9;
 
 const NAMES: &str = "the table of names is full or nearly so, and a full table drops known-good passwords, which \

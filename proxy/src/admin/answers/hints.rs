@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_longest_prefix_wins_and_a_hint_is_safe_to_paste() {
+    fn a_source_is_named_after_the_longest_matching_prefix_and_its_hint_is_safe_to_paste() {
         let source = |cidr: &str, name: &str| Source {
             cidr: cidr.to_owned(),
             name: name.to_owned(),
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hint_of_a_place_is_safe_to_paste() {
+    fn the_hint_for_a_system_that_bypasses_the_proxy_is_safe_to_paste_into_a_shell() {
         let elsewhere = [config::Place { name: "Wi-Fi".to_owned(), hint: Some("grep {login} radius.log".to_owned()) }];
         for (login, expected) in [("a.moreau", "a.moreau"), ("a b", "{login}"), ("$(id)", "{login}"), ("-f", "{login}")]
         {

@@ -1,4 +1,4 @@
-//! Compares the members, and applies a bypass or a removal to all of them.
+//! Compares the members' settings, and applies `bindproxy bypass` or `cluster remove` to all members.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::worker::Shared;
 /// How long `status` and a starting member wait if another member hangs.
 const COMPARISON_LIMIT: Duration = Duration::from_secs(1);
 const CHANGE_LIMIT: Duration = Duration::from_secs(5);
-/// The maximum number of commands that wait for [`Api::take_bypasses`].
+/// The maximum number of bypass commands that wait for [`Api::take_bypasses`].
 const MAX_PENDING_BYPASSES: usize = 1000;
 
 /// A `bindproxy bypass` that was requested here.
@@ -51,13 +51,14 @@ pub(super) fn reply(shared: &Shared, bypass: BypassOrder, members: KnownMembers)
 }
 
 impl Api {
-    /// Learns the other members' settings, the members that they know, the latest bypass, and the spent tokens.
+    /// Learns the other members' settings, the members that they know, the latest `bindproxy bypass` command, and the
+    /// status page tokens that are no longer valid.
     pub async fn compare_members(&self) {
         self.exchange_profiles(KnownMembers::default(), COMPARISON_LIMIT).await;
     }
 
-    /// Marks a token as spent at the other members. Returns true if every member has confirmed it. The rest learn of it
-    /// at their next comparison.
+    /// Invalidates a status page token at the other members. Returns true if every member has confirmed it. The rest
+    /// learn of it when they next compare their settings.
     pub(super) async fn spend_at_others(&self, token: Token) -> bool {
         let Answers { missing, .. } = self.ask_all(&Query::Spend { token }, true).await;
         missing.is_empty() && self.absent_members().is_empty()
@@ -68,7 +69,7 @@ impl Api {
         self.peers.report().map(|report| self.shared.overview.complete(report))
     }
 
-    /// Returns the listed and remembered members that cannot be asked now.
+    /// Returns the configured and previously seen members that cannot be asked now.
     pub(super) fn absent_members(&self) -> Vec<String> {
         self.peers.report().map(|report| self.shared.overview.absent(&report)).unwrap_or_default()
     }
@@ -78,7 +79,8 @@ impl Api {
         Safety::worst(targets.upstreams().iter().filter_map(|it| upstreams::health(targets, it, circumstances).lockout))
     }
 
-    /// Sends the bypass order and `members` to every member. Returns which members have applied them.
+    /// Sends the latest `bindproxy bypass` command and `members` to every member. Returns which members have applied
+    /// them.
     async fn exchange_profiles(&self, members: KnownMembers, limit: Duration) -> ChangeReport {
         let Shared { bypass, overview, clock, .. } = &*self.shared;
         overview.set_verdict(self.verdict(Circumstances::alone(clock.now())));
@@ -127,7 +129,7 @@ impl Api {
             pending.push_back(command.clone());
         }
         let mut report = self.apply_to_all(KnownMembers::default(), expected.clone()).await;
-        // A member whose clock is ahead had a bypass order that takes precedence over this one, so no member has
+        // A member whose clock is ahead had a bypass command that takes precedence over this one, so no member has
         // applied this one yet.
         if bypass.order(clock.now()).number != number {
             issue();
@@ -142,7 +144,7 @@ impl Api {
         ChangeReport { message, ..report }
     }
 
-    /// Says until when the bypass lasts, if there is one.
+    /// Says until when `bindproxy bypass` forwards every bind, if a bypass is active.
     pub(super) fn bypass_notice(&self) -> Option<String> {
         let Shared { bypass, clock, .. } = &*self.shared;
         let remaining = Some(bypass.remaining(clock.now())).filter(|remaining| !remaining.is_zero())?;
@@ -154,7 +156,7 @@ impl Api {
         ))
     }
 
-    /// Returns the commands since the last call.
+    /// Returns the bypass commands since the last call.
     pub fn take_bypasses(&self) -> VecDeque<BypassCommand> {
         std::mem::take(&mut self.bypasses.lock())
     }

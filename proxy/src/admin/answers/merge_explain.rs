@@ -1,4 +1,4 @@
-//! Merges what the members know about a name, and encodes one member's view for the others.
+//! Merges what the members know about a name, and encodes one member's knowledge for the others.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -20,31 +20,32 @@ const MAX_ENTRIES: usize = 1000;
 /// Diagnostic messages are cut to this length before they are sent to another member.
 const MAX_DIAGNOSTIC_BYTES: usize = 512;
 
-/// One member's view of a name.
+/// What one member knows about a name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct View {
     known_good: bool,
     in_flight: bool,
-    /// Those with the longest remaining time first.
+    /// The name's cached failures, those with the longest remaining time first.
     entries: Vec<ViewEntry>,
     truncated: bool,
-    /// Always true, like the next field. Without them, a member of 0.9.0 says that this one does not enforce a block.
+    /// Always true, like the next field. Without these fields, a member that runs 0.9.0 would report that this member
+    /// cannot block sources.
     #[serde(default)]
     #[serde(rename = "canStopSources")]
     can_block_sources: bool,
     #[serde(default)]
     #[serde(rename = "canStopApplications")]
     can_block_applications: bool,
-    /// Repeated logins are not gossiped, so the members differ.
+    /// The time since the last login at this member. Repeated logins are not gossiped, so the members differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_milliseconds_ago: Option<u64>,
-    /// The same by the cluster's time, to be compared with a refusal at another member.
+    /// The last login in cluster time, so that it can be compared with a rejection at another member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_at: Option<Tick>,
 }
 
-/// One remembered failed bind in a member's view.
+/// One cached failure, as a member reports it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ViewEntry {
@@ -88,7 +89,7 @@ impl View {
         }
     }
 
-    /// Shortens the view to fit into a reply to another member.
+    /// Shortens the list of cached failures to fit into a reply to another member.
     pub(super) fn bounded(mut self) -> Self {
         for entry in &mut self.entries {
             entry.diagnostic.truncate(entry.diagnostic.floor_char_boundary(MAX_DIAGNOSTIC_BYTES));
@@ -141,7 +142,7 @@ impl ViewEntry {
     }
 }
 
-/// Merges the views of the members that answered, given by node name. They were asked at `now`.
+/// Merges the replies of the members that answered, given by node name. They were asked at `now`.
 pub(super) fn merged(
     name: &str,
     short: u32,
@@ -208,8 +209,9 @@ pub(super) fn merged(
 
 /// Returns the time since the last login at any member.
 ///
-/// A domain rejects Alice's expired password with an answer that proves it correct, at `right_password_at`. The store
-/// records that as her last login, although she did not log in, and no longer has the previous login.
+/// An Active Directory domain rejects Alice's expired password with an answer that proves it correct, at
+/// `right_password_at`. The store records that as her last login, although she did not log in, and no longer has the
+/// previous login.
 pub(super) fn last_login(views: &[(String, View)], right_password_at: Option<Tick>) -> Option<Duration> {
     let has_got_in = |view: &&View| right_password_at.is_none() || view.last_login_at > right_password_at;
     let views = views.iter().map(|(_, view)| view).filter(has_got_in);
@@ -237,8 +239,8 @@ fn explained_entry(entry: &ViewEntry) -> ExplainedEntry {
     }
 }
 
-/// Merges another member's view of the same failure. A member that has not received the latest refresh has an older
-/// entry that expires sooner. Each member counts its own hits, so they are added.
+/// Merges another member's copy of the same failure. A member that has not received the latest renewal of the failure
+/// has an older entry that expires sooner. Each member counts its own hits, so they are added.
 fn merge_entry(known: &mut ExplainedEntry, entry: &ViewEntry) {
     known.age_seconds = known.age_seconds.min(entry.age_milliseconds / 1000);
     known.remaining_seconds = known.remaining_seconds.max(entry.remaining_milliseconds / 1000);
@@ -278,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn views_of_the_same_failure_merge_into_one_entry_and_hits_are_summed() {
+    fn the_members_copies_of_a_failure_merge_into_one_entry_and_cache_hits_are_summed() {
         let explained = explain(&[
             view(&[entry(1, 50_000, 2, 7), entry(2, 9_000, 0, 0)]),
             View { known_good: true, ..view(&[entry(3, 0, 1, 1), entry(1, 40_000, 1, 5)]) },
@@ -303,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_view_fits_into_a_reply_and_the_merged_list_is_limited() {
+    fn a_members_list_of_cached_failures_fits_into_a_reply_and_the_merged_list_is_limited() {
         let many = |from: u16| -> Vec<_> {
             let numbers = (from..).take(MAX_ENTRIES);
             let with = |number: u16| {
@@ -324,13 +326,13 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_says_that_the_member_enforces_blocks() {
+    fn an_explain_reply_says_that_the_member_can_block_sources_and_applications() {
         let reply = serde_json::to_value(View::of(None, Tick(0))).unwrap();
         assert!(reply["canStopSources"] == true && reply["canStopApplications"] == true, "{reply}");
     }
 
     #[test]
-    fn the_api_never_shows_a_digest() {
+    fn the_api_never_shows_a_password_hash() {
         let explained = explain(&[view(&[entry(0xAB, 1000, 1, 1)])]);
         assert!(!serde_json::to_string(&explained).unwrap().contains("abab"));
     }

@@ -1,7 +1,7 @@
 //! Merges the members' rankings of devices that keep sending wrong passwords.
 //!
-//! A member that does not list a pair of name and source may have suppressed up to `unlisted` of its binds. So the
-//! total keeps the guarantee of [`bindproxy_core::stats::offenders`].
+//! A member that does not list a pair of name and source may still have rejected up to `unlisted` binds of that pair.
+//! The merge allows for this, so the total keeps the error bound of [`bindproxy_core::stats::offenders`].
 //!
 //! The members count by address, because audit events need that, and the addresses of one application are joined here.
 //! An application's total can be too low, because a full table may have evicted an unknown number of its pods.
@@ -28,14 +28,14 @@ pub(super) const MAX_PAIRS: usize = 1000;
 /// complete.
 pub(super) const TYPING_ERRORS: u64 = 2;
 
-/// One member's ranking.
+/// One member's ranking of the devices that send incorrect passwords.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct View {
     pairs: Vec<Pair>,
     unlisted: u64,
     truncated: bool,
-    /// Set if `pairs` has all that were wanted.
+    /// Set if `pairs` has all requested (name, source) pairs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) complete: Option<Complete>,
     /// The requested accounts, with the short hash of each name under which a client has tried them.
@@ -43,17 +43,17 @@ pub(super) struct View {
     pub(super) aliases: Vec<(Hex, u32)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) blocked: Vec<Blocked>,
-    /// The highest failure count of any omitted pair, if known.
+    /// The highest failure count of any omitted (name, source) pair, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) most_left_out: Option<u64>,
-    /// The last time at which a member has gone with its devices.
+    /// The last time at which a member left the cluster and its table of devices was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) gap: Option<Age>,
     /// The start time of the earliest member whose devices this member has inherited. Releases up to 0.9.0 do not send
     /// this and the next field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) began: Option<Age>,
-    /// True if a restart has kept the member's counts, but not its devices.
+    /// True if the member's counts have survived a restart, but its table of devices has not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_restarted: bool,
 }
@@ -62,11 +62,11 @@ pub(super) struct View {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Complete {
-    /// The time since the member started, or since the latest bind that was evicted.
+    /// The time since the member started, or since the latest bind that was evicted from its table of devices.
     pub(super) for_milliseconds: u64,
-    /// True if a SASL login has failed.
+    /// True if a SASL login has failed, whose name the proxy does not see.
     pub(super) has_nameless: bool,
-    /// With what the member has inherited.
+    /// How far back the statistics reach, including those that the member has inherited from other members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) extent: Option<Extent>,
 }
@@ -86,7 +86,8 @@ impl Complete {
 #[serde(rename_all = "camelCase")]
 struct Pair {
     key: Hex,
-    /// Cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. `None` while the name is hidden.
+    /// The bind name, cut to [`MAX_NAME`] octets, with U+FFFD for octets that are not UTF-8. `None` while the name is
+    /// hidden.
     name: Option<String>,
     source: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -101,7 +102,7 @@ struct Pair {
     throttled: u64,
     #[serde(rename = "barred")]
     locked_or_disabled: u64,
-    /// `None` if it equals `passwords`.
+    /// The bitmap of the passwords that the directory has found incorrect. `None` if it equals `passwords`.
     #[serde(default, rename = "wrongPasswordBits", skip_serializing_if = "Option::is_none")]
     wrong_passwords: Option<PasswordCounter>,
     overcount: u64,
@@ -152,7 +153,7 @@ impl View {
             self.most_left_out = self.most_left_out.map(|most| most.max(cut.suppressed));
             self.complete = None;
         }
-        // These lists share the space in the reply that the pairs leave.
+        // These lists share the space in the reply that the (name, source) pairs leave.
         if query::encoded(&self).len() > MAX_QUERY_BYTES {
             (self.complete, self.aliases) = (None, Vec::new());
         }
@@ -184,15 +185,16 @@ impl Pair {
     }
 }
 
-/// Drops what a source has sent before it was silent for a day and came back with other passwords.
+/// Drops a source's earlier failures if it was silent for a day and then came back with other passwords.
 ///
-/// Each table does this for its own pairs. But Alice's typo reaches only one member, through one pod, and the other
-/// members would add the old failures of her phone, which has since been fixed, to it.
+/// Each member's table of devices drops its own outdated failures. But Alice's typo reaches only one member, through
+/// one pod. The other members would add to it the old failures of her phone, which has since been fixed.
 pub(super) fn drop_outdated(views: &mut [(String, View)]) {
     let row = |pair: &Pair| (pair.key, pair.application, pair.application.is_none().then(|| pair.source.clone()));
     let mut pairs: Vec<&Pair> = views.iter().flat_map(|(_, view)| &view.pairs).collect();
     pairs.sort_by_key(|pair| pair.last_seen_milliseconds_ago);
-    // For each row, the age of the first bind that still counts, and the passwords since then.
+    // For each row of the merged list, the age of the first bind that is not outdated, and the passwords sent since
+    // then.
     let mut present = HashMap::new();
     for pair in pairs {
         let first = pair.first_seen_milliseconds_ago.max(pair.last_seen_milliseconds_ago);
@@ -253,17 +255,18 @@ pub(super) fn rank(devices: &mut [Offender]) {
     });
 }
 
-/// The sums of one pair over all members.
+/// The sums of one (name, source) pair over all members.
 struct Sum<'a> {
     name: Option<&'a str>,
-    /// The pair with the latest bind.
+    /// Of the members' entries for this name and source, the one with the latest bind.
     latest: &'a Pair,
     failures: u64,
     tally: Tally,
     overcount: u64,
     first_milliseconds: u64,
     last_milliseconds: u64,
-    /// The sum of `unlisted` over the members that list the pair. Their counts are known, so it does not apply to them.
+    /// The sum of `unlisted` (the bound for pairs that a member omits) over the members that do list this pair. Their
+    /// counts are known, so their bounds must not be added to the error.
     unlisted: u64,
     nodes: Vec<usize>,
 }
@@ -293,7 +296,8 @@ impl<'a> Sum<'a> {
         self.overcount = self.overcount.saturating_add(pair.overcount);
         self.first_milliseconds = self.first_milliseconds.max(pair.first_seen_milliseconds_ago);
         self.last_milliseconds = self.last_milliseconds.min(pair.last_seen_milliseconds_ago);
-        // One member lists each pod of an application, and after a key rotation a name under both keys.
+        // A member may list the same row several times: once for each pod of an application, and after a key rotation
+        // once for each hashing key.
         if self.nodes.last() != Some(&node) {
             self.nodes.push(node);
             self.unlisted = self.unlisted.saturating_add(view.unlisted);
@@ -311,7 +315,8 @@ impl<'a> Sum<'a> {
             SourceKey::Address(_) => None,
         };
         let offender = Offender {
-            // Shows the name even if the log does not: users of the report have the token and must find the device.
+            // Shows the name even if the log does not: users of the report have the admin token and must find the
+            // device.
             name: self.name.map_or_else(|| short.clone(), |name| Escaped(name.as_bytes()).to_string()),
             person: None,
             short_hash: short,
@@ -426,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_is_not_utf_8_keeps_its_key() {
+    fn a_name_that_is_not_utf_8_keeps_its_hash_when_rankings_are_merged() {
         let keys = keys(1);
         let mut sketch = stats::Offenders::new(10);
         let names = [&b"cn=M\xfcller"[..], b"cn=M\xf6ller"].map(|name| (name, keys.name_keys(name).current));
@@ -454,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reply_is_bounded_and_says_what_was_cut() {
+    fn a_members_device_ranking_fits_into_a_reply_and_says_what_was_omitted() {
         let keys = keys(1);
         let mut sketch = stats::Offenders::new(2000);
         for number in 0..1500 {
@@ -470,8 +475,8 @@ mod tests {
     }
 
     proptest! {
-        /// The guarantee of [`bindproxy_core::stats::offenders`] for one table also holds for all members, even
-        /// if each of them shortened its ranking.
+        /// The error bound that [`bindproxy_core::stats::offenders`] guarantees for one member's table also holds for
+        /// the merged list, even if each member shortened its ranking.
         #[test]
         fn merged_counts_are_correct_to_within_the_stated_error(
             streams in vec((1_usize..10, 1_usize..12, vec((0_u32..16, 0_u32..3), 0..200)), 1..4),

@@ -19,13 +19,13 @@ type EventCounts = BTreeMap<(Day, Event), u64>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct View {
-    /// The start of the counts.
+    /// The time at which counting began.
     since: Date,
     days: Vec<(Day, Counts)>,
-    /// The latest, each with its name and its time in seconds since 1970. Empty in a reply, but members of 0.9.0 require
-    /// the field.
+    /// The latest events, such as prevented lockouts, each with the hash of its name and its time in seconds
+    /// since 1970. Empty in a reply, but members of 0.9.0 require the field.
     events: Vec<(Event, Hex, u64)>,
-    /// Instead of `events`, in a reply.
+    /// A compact encoding of `events`, which replaces that field in a reply.
     packed_events: PackedEvents,
     /// The counts of all events, whether or not they are listed.
     event_counts: Vec<(Day, Event, u64)>,
@@ -61,14 +61,15 @@ pub(super) struct Sums {
     pub(super) since: Date,
     pub(super) total: Counts,
     pub(super) by_day: Vec<(Day, Counts)>,
-    /// The events by day, each only once.
+    /// The number of events, such as prevented lockouts, on each day. An event that several members recorded counts
+    /// once.
     events: EventCounts,
-    /// True if there may have been more events.
+    /// True if there may have been more events, such as prevented lockouts, than were counted.
     pub(super) at_least: bool,
 }
 
 impl Sums {
-    /// Adds up the views, and counts an event that several members have recorded only once.
+    /// Adds up the members' counts, and counts an event that several members have recorded only once.
     pub(super) fn of(views: impl IntoIterator<Item = View>, policy: Option<&LockoutPolicy>) -> Self {
         let (mut sums, mut days, mut listed) = (Self::default(), BTreeMap::<Day, Counts>::new(), Vec::new());
         let (mut totals, mut is_cluster) = (EventCounts::new(), false);
@@ -189,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_proxy_is_exact_beyond_its_list() {
+    fn a_single_proxy_reports_an_exact_lockout_count_even_if_its_event_list_is_truncated() {
         for count in [1, 480_000] {
             let view = View {
                 events: vec![(Event::LockoutPrevented, ALICE, DAY)],
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_count_lockouts_together_are_exact_despite_truncated_event_lists() {
+    fn members_with_shared_statistics_report_an_exact_lockout_count_despite_truncated_event_lists() {
         let member = |count| View {
             events: vec![(Event::LockoutPrevented, ALICE, DAY)],
             event_counts: vec![(Day(1), Event::LockoutPrevented, count)],
@@ -214,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn all_listed_events_fit_into_a_packed_reply() {
+    fn the_longest_list_of_report_events_fits_into_a_reply_in_its_compact_encoding() {
         let (many, days) = (u64::MAX, (20_000..20_031).map(Day));
         let counts = Counts { refused: many, throttled: many, forwarded: many, in_shadow: many, avoidable: many };
         let view = View {

@@ -234,7 +234,8 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
     })
 }
 
-/// An account of Active Directory has several names, and each name has two keys while the hashing key is rotated.
+/// The maximum number of name hashes in a query. An account of Active Directory has several names, and each name has
+/// two hashes while the hashing key is rotated.
 const MAX_KEYS: usize = 64;
 
 impl AdminApi for Api {

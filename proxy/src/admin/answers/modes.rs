@@ -1,4 +1,5 @@
-//! Asks the members for their modes. Each reads its own file, so a change may have reached only some of them.
+//! Asks the members whether they are in shadow mode. Each reads its own configuration file, so a change may have
+//! reached only some of them.
 
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ pub(super) fn active(shared: &Shared) -> ModeReport {
     shared.status.mode()
 }
 
-/// Returns a warning if two members are known to differ.
+/// Returns a warning if two members are known to differ in their mode, such as shadow mode.
 fn difference(modes: &[(String, ModeReport)]) -> Option<String> {
     let known: Vec<_> =
         modes.iter().filter(|(_, report)| !matches!(report.mode, Mode::Unknown | Mode::Bypass)).collect();

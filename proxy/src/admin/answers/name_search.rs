@@ -11,7 +11,7 @@ use super::directory_lookup::{DirectoryLookup, Matches};
 pub(super) enum NameSearch {
     /// A directory has looked at all accounts, and lets the proxy read them.
     Complete,
-    /// `directory` is not set, or the accounts are hidden.
+    /// No search is possible: `directory` is not set, or the accounts are hidden from the service account.
     Impossible,
     /// The search has failed or was cut short, for this reason.
     Failed(String),
@@ -53,7 +53,7 @@ impl NameSearch {
         Some(format!("The search for this name may have missed the account: {problem}."))
     }
 
-    /// Puts a failed search before the other steps, because those may be about somebody else.
+    /// Puts the notice of a failed search before the help desk's other steps, because those may be about another user.
     pub(super) fn added_to(&self, mut explanation: Explanation) -> Explanation {
         if let Some(failure) = self.failure()
             && explanation.finding != Finding::DirectoryDown

@@ -1,4 +1,4 @@
-//! Predicts the outcome of the next bind, using the same judge as a real bind.
+//! Predicts the outcome of the next bind, using the same decision code as a real bind.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -48,9 +48,9 @@ impl Api {
         self.basis(Found::Account(state.clone()), server, RecordKey::Account(state.account))
     }
 
-    /// Returns a basis for each server that has answered and may get the next password. Where no account was found,
-    /// each name has a record of its own. Where the account could not be read, a name keeps the record of the account
-    /// that it last belonged to.
+    /// Returns the state on which a bind would be decided, for each server that has answered and may get the next
+    /// password. Where no account was found, each name has a record of its own. Where the account could not be read, a
+    /// name keeps the record of the account that it last belonged to.
     pub(super) fn bases(&self, asked: &[Asked], names: &[NameKey]) -> Vec<Basis> {
         let mut bases = Vec::new();
         for Asked { upstream, state, is_next: _ } in asked.iter().filter(|asked| asked.is_next) {
@@ -122,7 +122,8 @@ impl Api {
         };
         match next_try {
             NextTry::Forwarded if self.refuses_sprays(last_login) => NextTry::Uncertain,
-            // While a password backend may be down, the password of the last login can get an extra try.
+            // While a password backend may be down, the password of the last login may be forwarded again to test
+            // whether the outage is over.
             NextTry::Refused if last_login.is_none() && self.shared.gate.cache().suspects_outage() => {
                 NextTry::Uncertain
             }
@@ -177,7 +178,7 @@ impl Api {
     }
 }
 
-/// Says what happens to the next bind during a block.
+/// Says what happens to the next bind while sources are blocked for the account.
 pub(super) fn describe_block(block: &BlockReport) -> String {
     let place = if block.all_sources { "every password" } else { "every password from a blocked source" };
     format!("{place} is rejected, even the correct one")

@@ -22,7 +22,8 @@ impl Api {
         let query = Query::Offenders { limit: MAX_PAIRS, wanted: None, within_seconds };
         let Answers { mut views, missing } = self.ask_all(&query, view(&self.shared, MAX_PAIRS, within_seconds)).await;
         let mut list = self.merge_devices(&mut views, missing);
-        // A phone that keeps trying is in the list again within a day.
+        // By default, a lost table of devices matters for only a day, because a phone that keeps trying is in the list
+        // again by then.
         let period = within_seconds.map_or(stats::ACTIVE_FOR, Duration::from_secs);
         let gap = latest_gap(&views).filter(|gap| gap.duration() < period);
         list.counted_since = gap.map(|gap| gap.date(self.shared.clock.since_1970()).rfc3339());
@@ -51,7 +52,8 @@ impl Api {
         let names = devices.iter().filter_map(|device| device.short_hash.parse().ok()).map(|ShortHash(short)| short);
         let names = Vec::from_iter(names.collect::<BTreeSet<_>>());
         let mut answers = Vec::new();
-        // Send the queries sequentially, because the leases of waiting binds share the connection with these replies.
+        // Send the queries sequentially, because binds that wait for another member's permission use the same
+        // connection as these replies.
         for names in names.chunks(NAMES_PER_QUERY) {
             let wanted = Wanted { names: names.to_vec(), ..Wanted::default() };
             if !answers.push_mut(self.look_up(wanted).await).have_all_answered {
@@ -73,8 +75,8 @@ impl Api {
     }
 }
 
-/// Returns the last time at which devices were lost. After a restart, that is the start of the earliest remaining
-/// device table.
+/// Returns the last time at which a member's table of devices was lost. After a restart, that is the start of the
+/// earliest remaining table.
 fn latest_gap(views: &[(String, View)]) -> Option<Age> {
     let views = || views.iter().map(|(_, view)| view);
     let began = views().filter_map(|view| view.began).max().filter(|_| views().any(|view| view.has_restarted));

@@ -1,4 +1,5 @@
-//! A list of events in eight bytes each, so that the lockouts of a large site fit into one reply.
+//! Encodes the report's events, such as lockouts, in eight bytes each, so that the lockouts of a large site fit into
+//! one reply.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -10,18 +11,19 @@ use super::query::Hex;
 /// An event's index in this array is its code in a reply.
 const EVENTS: [Event; 4] =
     [Event::LockoutPrevented, Event::LockoutPreventable, Event::LockoutInevitable, Event::RightPassword];
-/// 22 bits, or 48 days.
+/// The largest time offset of an event: 22 bits of seconds, or 48 days.
 const MAX_SECONDS: u64 = (1 << 22) - 1;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PackedEvents {
     /// The time of the earliest event, in seconds since 1970.
     since: u64,
-    /// In Base64, for each event: the first 40 bits of its name, 2 bits for its kind, and its seconds after `since`.
+    /// In Base64, for each event: the first 40 bits of its name's hash, 2 bits for its kind, and its seconds after
+    /// `since`.
     events: String,
 }
 
-/// Returns the part of a name's key by which events are compared.
+/// Returns the part of a name's hash by which events are compared.
 pub(super) fn prefix(Hex(name): Hex) -> u64 {
     (u128::from_be_bytes(name) >> 88) as u64
 }

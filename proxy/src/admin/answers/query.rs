@@ -26,7 +26,7 @@ const REPLY_OVERHEAD_BYTES: usize = 4 * 1024;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub(super) enum Query {
-    /// Explain the name with these keys.
+    /// Explain the name with these keyed hashes.
     Explain { keys: Vec<Hex> },
     /// Explain the name with this short hash.
     ExplainShort { short: String },
@@ -46,7 +46,7 @@ pub(super) enum Query {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         packed: bool,
     },
-    /// List the sprayed passwords and their hits.
+    /// List the sprayed passwords and the successful logins with them.
     Sprays,
     /// Report how many seconds ago a sprayed password was rejected for a name with one of these short hashes.
     SprayRefusal { names: Vec<u32> },
@@ -54,27 +54,28 @@ pub(super) enum Query {
     FlushShort { short: String },
     /// Report which listeners are in shadow mode.
     Mode,
-    /// Tell whether a directory server is reached.
+    /// Report whether the member can reach a directory server.
     Reach,
-    /// List the names of the accounts that are stopped under this limit.
+    /// List the names of the accounts that are blocked under this guess limit.
     #[serde(rename = "stopped")]
     Blocked { extra_guesses: u32 },
     /// Tell how many milliseconds ago a health check last succeeded.
     LastCheck,
-    /// Apply this bypass order and these membership changes, and reply with the receiving member's profile.
+    /// Apply this `bindproxy bypass` command and these membership changes, and reply with the receiving member's
+    /// description of itself (its profile).
     Profile { bypass: BypassOrder, members: KnownMembers },
-    /// Reject this session or form of the status page from now on. Releases up to 0.9.0 do not know it.
+    /// Reject the status page session or form with this token from now on. Releases up to 0.9.0 do not know this query.
     Spend { token: Token },
     /// A query of a later version.
     #[serde(other)]
     Unknown,
 }
 
-/// The devices that a query is about: those that match any of these.
+/// The devices that a query is about: those that match any of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Wanted {
-    /// Short hashes.
+    /// The short hashes of bind names, as they appear in the log.
     pub(super) names: Vec<u32>,
     /// The IDs of accounts, whatever name was sent for them.
     pub(super) accounts: Vec<Hex>,
@@ -185,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_json_of_queries_stays_the_same() {
+    fn the_json_encoding_of_queries_between_members_stays_the_same() {
         let known = [
             (
                 Query::Explain { keys: vec![Hex([0xAB; 16])] },

@@ -23,12 +23,12 @@ use super::{Answers, Api};
 use crate::gate::{Age, Extent};
 use crate::worker::Shared;
 
-/// This many accounts fit into one query, together with the keys of all their names.
+/// This many accounts fit into one query, together with the hashes of all their names.
 const ACCOUNTS_PER_QUERY: usize = 40;
 /// The devices of an account are compared with each other, which must stay cheap when a botnet attacks it under many names.
 const MAX_DEVICES_PER_ACCOUNT: usize = 4_096;
 
-/// One account, by the keys of its known names and by its ID.
+/// One account to look up, identified by the hashes of its known names and by its ID.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sought {
     pub(super) keys: Vec<NameKey>,
@@ -39,7 +39,7 @@ pub(super) struct Sought {
 pub(super) struct Recorded {
     pub(super) devices: Vec<Offender>,
     pub(super) coverage: Coverage,
-    /// True if a full table has lost devices of the last day.
+    /// True if a full table of devices has evicted devices that were seen in the last day.
     pub(super) has_overflowed: bool,
     /// The last login obstacle that the directory reported, and how long ago.
     pub(super) last_obstacle: Option<(Obstacle, Duration)>,
@@ -122,7 +122,8 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
         names.contains(&key.short())
             || containing.as_ref().is_some_and(|part| folded(&String::from_utf8_lossy(name)).contains(part))
     };
-    // A hidden name is revealed only by a search for its whole login, which the user of the search already knows.
+    // A bind name that is hidden because it may be a password is revealed only by a search for its whole login, which
+    // the searcher then already knows.
     let is_spelled_out = |name: &[u8]| {
         let name = String::from_utf8_lossy(name);
         containing.as_ref().is_some_and(|part| folded(&name) == *part || folded(&login_of(&name)) == *part)
@@ -157,7 +158,7 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
 }
 
 /// Says how far back the members' tables of devices are complete. That is known only if every member has answered and
-/// reported its own time.
+/// reported the period that its table covers.
 fn coverage(views: &[(String, View)], mut incomplete_nodes: Vec<String>) -> Coverage {
     incomplete_nodes.extend(views.iter().filter(|(_, view)| view.complete.is_none()).map(|(node, _)| node.clone()));
     let extents = || views.iter().filter_map(|(_, view)| view.complete);

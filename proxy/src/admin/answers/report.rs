@@ -13,7 +13,7 @@ use super::{Answers, Api, Query, merge_offenders};
 use crate::gate::{Date, Extent};
 
 /// Ages inherited from other members are skewed by the transfer delay. Within this tolerance, shadow mode counts as
-/// having started together with the counts.
+/// having started when counting began.
 const SAME_START: Duration = Duration::from_secs(2);
 
 impl Api {
@@ -35,10 +35,11 @@ impl Api {
         };
 
         let mut devices = self.offenders_of_all(merge_offenders::MAX_PAIRS, Some(now.since(begin).as_secs())).await;
-        // An unreachable member holds its share of the lockouts, and has not received the other members' binds.
+        // The counts may be too low if a member is unreachable: it holds its share of the lockout counts, and has not
+        // received the other members' binds.
         let lacks_member = !missing.is_empty();
-        // The report states its own start time, which also applies to the devices unless a restart has kept only the
-        // counts.
+        // The report states when counting began. That time also applies to the list of devices, unless a restart has
+        // kept the counts but lost the devices.
         let same_start = Date(since.0 + SAME_START.as_secs()).rfc3339();
         devices.counted_since.take_if(|devices_since| *devices_since <= same_start);
         devices.missing.extend(missing);

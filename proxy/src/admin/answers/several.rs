@@ -72,7 +72,8 @@ impl Api {
     /// Returns the names that devices have sent and that contain `part`.
     pub(super) async fn failed_names(&self, part: &str) -> Vec<String> {
         let found = self.look_up(Wanted { containing: Some(part.to_owned()), ..Wanted::default() }).await;
-        // 389 Directory Server refuses a disabled account with another code than 49, so no device has its name.
+        // 389 Directory Server refuses a disabled account with another code than 49, so its name is not in the table of
+        // failing devices.
         let mut names = BTreeMap::new();
         for blocked in found.blocked() {
             names.insert(ShortHash(blocked.short_hash).to_string(), Escaped(blocked.name.as_bytes()).to_string());

@@ -1,8 +1,8 @@
 //! Warns of clusters in which a password change can lock an account although the soft lockout is on.
 //!
 //! When the password of a busy service account changes, all of its logins in flight fail together. The members
-//! therefore limit these logins to two below the threshold, but each member may always send one. At a threshold of 5
-//! there is room for three, so a cluster of five can exceed the limit.
+//! therefore limit these logins to two fewer than the lockout threshold, but each member may always send one. At a
+//! threshold of 5 there is room for three, so a cluster of five members can exceed the limit.
 
 use bindproxy_core::decision::flow::max_logins_in_flight;
 

@@ -1,4 +1,4 @@
-//! Gathers the sprayed passwords and their hits from all members.
+//! Gathers the sprayed passwords, and the successful logins with them, from all members.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -113,7 +113,8 @@ pub(super) fn view(shared: &Shared) -> SprayReport {
     view
 }
 
-/// Encodes a view for another member, without the oldest hits if not all of them fit.
+/// Encodes this member's report for another member. The oldest logins with a sprayed password are omitted if not all of
+/// them fit.
 pub(super) fn reply(mut view: SprayReport) -> Vec<u8> {
     loop {
         let reply = query::encoded(&view);
@@ -136,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reply_with_the_longest_names_fits_and_says_that_it_is_cut() {
+    fn a_spraying_report_with_the_longest_names_is_truncated_to_fit_into_a_reply_and_says_so() {
         let hits = vec![SprayHit { name: "\u{1}".repeat(512), ..SprayHit::default() }; 1024];
         let reply = reply(SprayReport { hits, ..SprayReport::default() });
         let read: SprayReport = query::decoded(&reply).unwrap();

@@ -44,7 +44,7 @@ impl Api {
     /// that have failed are searched.
     ///
     /// # Errors
-    /// [`Unresolved::Several`].
+    /// Fails with [`Unresolved::Several`] if several people match.
     pub(super) async fn subject(&self, who: &Pasted) -> Result<Subject, Unresolved> {
         let as_written = self.subject_as_written(who).await;
         let is_exact = matches!(as_written, Ok(Subject { fit: Fit::Exact, .. }));
@@ -79,8 +79,9 @@ impl Api {
         let Listed { people, truncated } = self.people_in(&lookup, &lists).await;
         let people = each_once(people.into_iter().chain(user));
         match subject.fit {
-            // One match is enough if the text as a whole matches nothing. `amoreau dlnid` is a list with a typo, and
-            // `Bob Miller` is not the account `bob`, but the two cannot be told apart.
+            // If the text as a whole matches nothing, even a single match of one of its words is only suggested.
+            // `amoreau dlnid` is a list with a typo, and `Bob Miller` is not the account `bob`, but the two cases
+            // cannot be told apart.
             Fit::Literal { .. } if !people.is_empty() => Err(suggested(people, truncated)),
             Fit::Exact | Fit::Partial if people.len() > 1 => Err(several(people, truncated)),
             Fit::Exact | Fit::Partial | Fit::Literal { .. } => Ok(subject),

@@ -74,7 +74,8 @@ pub(super) fn notes(targets: &Targets) -> Vec<String> {
     notes.chain(idle_soft_lockout(targets)).collect()
 }
 
-/// Explains why the verdict is unknown although every visible policy can be read.
+/// Explains why it is unknown whether accounts are safe from lockouts, although every visible password policy can be
+/// read.
 fn idle_soft_lockout(targets: &Targets) -> Option<String> {
     let service_account =
         targets.service_account.as_ref().filter(|service_account| service_account.soft_lockout.is_some())?;
@@ -86,7 +87,7 @@ fn idle_soft_lockout(targets: &Targets) -> Option<String> {
     })
 }
 
-/// Names the accounts for which a gap in account state tracking was found. `/statusz` must not, because it needs no
+/// Names the accounts whose state the proxy could not fully track. `/statusz` must not name them, because it needs no
 /// token.
 fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
     let directory =
@@ -148,7 +149,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Cir
     UpstreamHealth {
         name: upstream.configured.name.clone(),
         up: reason.is_up(),
-        // Without health checks, the server would be pending until a client comes.
+        // Without health checks, the server is not reported as pending, because it would stay so until a client comes.
         pending: targets.policy.health_check.enabled && reason == UpstreamReason::Healthy && !has_served,
         reason,
         message,

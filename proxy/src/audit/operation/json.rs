@@ -11,7 +11,7 @@ impl Object<'_> {
     pub(super) fn write(out: &mut Vec<u8>, fill: impl FnOnce(&mut Object<'_>)) {
         out.push(b'{');
         fill(&mut Object(out));
-        // Every field ends with a comma.
+        // Every field ends with a comma, so remove the last one.
         out.pop_if(|last| *last == b',');
         out.push(b'}');
     }
@@ -58,7 +58,7 @@ impl Object<'_> {
     }
 
     fn string(&mut self, text: &str) {
-        // Without an early exit, so that the compiler checks many bytes at once.
+        // The loop has no early exit, so that the compiler can check many bytes at once.
         if text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\')) {
             return self.serialized(text);
         }

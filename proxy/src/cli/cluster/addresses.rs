@@ -63,8 +63,8 @@ pub(super) fn is_only_loopback(addresses: &[IpAddr]) -> bool {
     !addresses.is_empty() && addresses.iter().all(IpAddr::is_loopback)
 }
 
-/// Returns this host's name. A name without a domain gets that of `neighbor`, if the result resolves, because another
-/// host may not know the short name.
+/// Returns this host's name. A name without a domain gets the domain of `neighbor`, if the result resolves, because
+/// another host may not know the short name.
 pub(super) async fn own_name(neighbor: &str) -> String {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     if let Some((_, domain)) = neighbor.split_once('.')

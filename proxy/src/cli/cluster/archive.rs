@@ -1,4 +1,4 @@
-//! Converts between an invitation and its tar archive.
+//! Converts between an invitation (the configuration and secrets for a new member) and its tar archive.
 
 use std::io::{self, Read};
 
@@ -98,7 +98,7 @@ fn entries(bytes: &[u8]) -> Result<Vec<NewFile>, ClusterError> {
         end = entry.raw_file_position() + contents.len().next_multiple_of(BLOCK_BYTES) as u64;
         files.push(NewFile::new(&name, &contents, if is_public { Secrecy::Public } else { Secrecy::Secret }));
     }
-    // The library also accepts an archive that stops between two files.
+    // Check for the end marker, because the tar library accepts an archive that is truncated between two files.
     let rest = usize::try_from(end).ok().and_then(|end| bytes.get(end..)).unwrap_or_default();
     if rest.len() < END_BYTES {
         return Err(invalid("is truncated"));

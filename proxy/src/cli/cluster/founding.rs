@@ -37,7 +37,8 @@ struct Additions {
     needs_hash_key: bool,
 }
 
-/// Creates the cluster's files, and adds the `cluster` section to the site's main file. Returns what to tell the user.
+/// Creates the cluster's files, and adds the `cluster` section to this host's main configuration file. Returns what to
+/// tell the user.
 pub(super) async fn found(site: &mut Site, own: &HostPort, invited: &HostPort) -> Result<String, ClusterError> {
     let address = listening_address(own, invited).await.map_err(|error| error.and(UNCHANGED))?;
     let additions =
@@ -164,8 +165,8 @@ pub(super) fn new_hash_key() -> Zeroizing<String> {
     Zeroizing::new(format!("{}\n", STANDARD.encode(*key)))
 }
 
-/// Rejects existing cluster files instead of reusing them: the user may have removed the section in order to replace a
-/// key that has leaked.
+/// Rejects existing cluster files instead of reusing them: the user may have removed the `cluster` section in order to
+/// replace a key that has leaked.
 fn reject_existing(site: &Site, paths: &[PathBuf], additions: &Additions) -> Result<(), ClusterError> {
     let existing: Vec<String> =
         paths.iter().filter(|path| path.symlink_metadata().is_ok()).map(|path| quote::shell_path(path)).collect();

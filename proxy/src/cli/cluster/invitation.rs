@@ -41,7 +41,7 @@ pub(super) struct Manifest {
     #[serde(default)]
     pub(super) checksums: BTreeMap<String, String>,
     pub(super) revisions: Option<Revisions>,
-    /// The members that the inviter has met.
+    /// The members that the inviting host has connected to in the past.
     pub(super) members: Option<SavedMembers>,
 }
 

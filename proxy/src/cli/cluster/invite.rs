@@ -1,7 +1,7 @@
 //! `bindproxy cluster invite`.
 //!
-//! An additional member is not added to `cluster.discovery`. A running member would then reject every reload until it
-//! restarts, and a new member needs only the address of one other member.
+//! An additional member is not added to `cluster.discovery`. If it were, a running member would reject every reload
+//! until it restarts, and a new member needs only the address of one other member.
 
 use std::io::Write;
 

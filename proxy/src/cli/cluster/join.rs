@@ -20,7 +20,7 @@ use crate::clock::Clock;
 use crate::config::{self, Config, Loaded};
 use crate::directory_server::connection::connect::Dialer;
 
-/// The files stay in place if a check fails, because its fix is often a change to them.
+/// Runs `cluster join`. The installed files stay in place if a check fails, because the fix is often a change to them.
 pub(super) async fn join(arguments: &JoinArgs, out: &mut impl Write) -> Result<Outcome, ClusterError> {
     let (invitation, output, loaded) = install(arguments).map_err(|error| error.and("No files were written."))?;
     let wrote = format!("Wrote {} and the files that it refers to.", output.path(CONFIGURATION_FILE).display());

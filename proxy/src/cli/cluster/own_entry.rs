@@ -13,8 +13,8 @@ pub(super) fn is_listed(site: &Site, own: &HostPort) -> bool {
     position(site, own).is_some()
 }
 
-/// Replaces the default name that an earlier invitation has listed, as long as the proxy does not run with it. Returns
-/// what to tell the user.
+/// Replaces this host's default name, which an earlier `invite` has listed in `cluster.discovery.static`, unless the
+/// proxy is already running with it. Returns what to tell the user.
 pub(super) async fn correct(site: &mut Site, own: &HostPort, invited: &HostPort) -> Result<String, ClusterError> {
     let default = HostPort { host: addresses::own_name(&invited.host).await, port: own.port };
     let mut expected = site.config.clone();

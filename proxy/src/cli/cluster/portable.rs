@@ -21,7 +21,7 @@ pub(super) const ANY_FOLDER: &str = "/-";
 pub(super) struct Portable {
     /// The configuration file comes last.
     pub(super) files: Vec<NewFile>,
-    /// How the files differ from their originals.
+    /// Notes for the user on how the collected files differ from their originals.
     pub(super) notes: Vec<String>,
 }
 
@@ -74,7 +74,8 @@ fn secrecy_of(path: &Path) -> Secrecy {
     if path.metadata().is_ok_and(|found| found.mode() & 0o004 != 0) { Secrecy::Public } else { Secrecy::Secret }
 }
 
-/// Returns the name in the invitation of each file that the proxy reads. A file in the site's folder keeps its name.
+/// Returns, for each file that the proxy reads, its name in the invitation. A file in the configuration's folder keeps
+/// its name.
 fn names(site: &Site) -> BTreeMap<PathBuf, String> {
     let mut taken = Vec::from(
         [CONFIGURATION_FILE, archive::MANIFEST_FILE, REVISIONS_FILE, INVITED_MEMBERS_FILE].map(PathBuf::from),
@@ -126,7 +127,7 @@ fn for_new_host(site: &Site, names: &BTreeMap<PathBuf, String>, invited: &HostPo
     config
 }
 
-/// Returns the site's file with its comments, in which only the values that differ from `wanted` are replaced.
+/// Returns this host's configuration file with its comments. Only the values that differ from `wanted` are replaced.
 fn edited(site: &Site, wanted: &Config) -> Option<Vec<u8>> {
     if !site.overlays.is_empty() {
         return None;

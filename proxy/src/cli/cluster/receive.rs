@@ -11,7 +11,7 @@ use super::{archive, portable};
 use crate::cli::output::Output;
 use crate::config::{self, Config};
 
-/// Also returns the invitation's configuration, as it would be in `folder`.
+/// Returns the invitation, and its configuration as it would be in `folder`.
 pub(super) fn read(file: Option<&Path>, folder: &Path) -> Result<(Invitation, Config), ClusterError> {
     let invitation = unpack(file)?;
     let config = configuration(&invitation, folder)?;

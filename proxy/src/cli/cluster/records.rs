@@ -8,12 +8,13 @@ use crate::cli::output::{NewFile, Output, Secrecy};
 use crate::cluster::overview::INVITED_MEMBERS_FILE;
 use crate::config::read_bounded;
 
-/// Without a readable revision record, an update overwrites nothing automatically.
+/// Reads the record of the configuration revisions that this host last sent or received. If it is unreadable, `join
+/// --update` overwrites nothing automatically.
 pub(super) fn read_revisions(output: &Output) -> Option<Revisions> {
     serde_json::from_slice(&read_bounded(&output.path(REVISIONS_FILE)).ok()?).ok()
 }
 
-/// The revision record is secret, because it contains hashes of files with passwords.
+/// The record of configuration revisions is secret, because it contains hashes of files with passwords.
 pub(super) fn of_revisions(revisions: &Revisions) -> NewFile {
     file(REVISIONS_FILE, revisions, Secrecy::Secret)
 }

@@ -1,4 +1,5 @@
-//! Distinguishes a change that an invitation brings from one that was made only on this host. Pure.
+//! Distinguishes a configuration change that an invitation brings from one that was made only on this host. Does no
+//! I/O.
 //!
 //! Each host records the sections and files that it has last sent or received. Sending a changed one increments its
 //! revision number.
@@ -31,7 +32,7 @@ impl fmt::Display for Part {
     }
 }
 
-/// The hashes of the parts that exist.
+/// The hash of each existing part (a configuration section or a file).
 pub(super) type Hashes = BTreeMap<Part, String>;
 
 /// `files` are those that the configuration refers to.
@@ -49,7 +50,8 @@ pub(super) fn hash(contents: &[u8]) -> String {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Revisions {
-    /// Random. The numbers of two records are comparable only if one was derived from the other.
+    /// A random ID of this record, which its copies on other hosts keep. The revision numbers of two records are
+    /// comparable only if one was derived from the other.
     origin: u32,
     parts: BTreeMap<String, Revision>,
 }
@@ -57,28 +59,28 @@ pub(super) struct Revisions {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Revision {
     number: u64,
-    /// `None` after the part was deleted.
+    /// The hash of the configuration section or file. `None` after it was deleted.
     hash: Option<String>,
 }
 
-/// What an update does with a part that differs.
+/// What `join --update` does with a configuration section or file that differs between the two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Difference {
-    /// Only the inviting host has changed it.
+    /// Only the inviting host has changed the section or file.
     Incoming,
-    /// Only this host has changed it.
+    /// Only this host has changed the section or file.
     Local,
     Both,
     /// The inviting host has missed a change, for example because it was restored from a backup.
     Outdated,
-    /// The hosts have no common record.
+    /// The hosts have no common revision record, so it is unknown which of them made the change.
     Unknown,
     /// The change comes from the inviting host, but may be meant only for that host.
     OwnAddress,
 }
 
 impl Revisions {
-    /// Returns the record after the parts with these hashes were sent.
+    /// Returns the revision record after the sections and files with these hashes were sent in an invitation.
     pub(super) fn after_sending(record: Option<Self>, hashes: &Hashes) -> Self {
         let Self { origin, mut parts } =
             record.unwrap_or(Self { origin: rand::rng().random(), parts: BTreeMap::new() });
@@ -100,10 +102,10 @@ impl Revisions {
     }
 }
 
-/// One host's parts, and its record.
+/// The hashes of one host's configuration sections and files, and its revision record.
 pub(super) type Side<'a> = (&'a Hashes, Option<&'a Revisions>);
 
-/// Returns the parts that differ.
+/// Returns the configuration sections and files that differ between the two hosts.
 pub(super) fn compare((own, own_record): Side<'_>, (sent, sent_record): Side<'_>) -> Vec<(Part, Difference)> {
     let records = own_record.zip(sent_record).filter(|(own, sent)| own.origin == sent.origin);
     let difference = |part: &Part| {

@@ -31,8 +31,8 @@ pub(super) enum Secret {
     Certificate,
 }
 
-/// The state of a rotation in progress. Only this host has the file, because it holds the new certificate until that is
-/// used.
+/// The state of a key or certificate rotation in progress. Only this host has the state's file, because it holds the
+/// new certificate until that is used.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Progress {
@@ -92,7 +92,8 @@ pub(super) fn rotate(secret: Secret, arguments: &RotateArgs, out: &mut impl Writ
     }
     changes.keep();
     if step == Step::Finish {
-        // Ignore errors: the remaining file says that `prepare` is next, which is also what a missing file means.
+        // Ignore errors: if the progress file remains, it says that `prepare` is the next step, which is also what a
+        // missing file means.
         let _ = std::fs::remove_file(output.path(&name));
     }
     // The step is complete even if the output is closed.
@@ -153,7 +154,8 @@ fn change_key(step: Step, site: &mut Site, changes: &mut FileChanges) -> Result<
     };
     let (active, accepted) = (file_changes::read(&current)?, file_changes::read(&previous)?);
     match step {
-        // The previous key may be the only way to recognize the known-good passwords of users who are on vacation.
+        // Do not overwrite the previous hashing key of an unfinished rotation. It may be the only way to recognize the
+        // known-good passwords of users who are on vacation.
         Step::Prepare if active != accepted => Err(ClusterError::Input(format!(
             "a rotation is unfinished, because {0} has another key. Finish it on the host where it began. If you cannot, \
              end it here and discard that key with `cat {1} >{0}`, and update the other members.",

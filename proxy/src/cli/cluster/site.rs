@@ -13,9 +13,9 @@ use crate::config::{self, Config, Problems, read_bounded};
 pub(super) struct Site {
     /// The first configuration file, which receives the `cluster` section.
     pub(super) main: ConfigFile,
-    /// The files that are merged over it.
+    /// The configuration files that are merged over the first one.
     pub(super) overlays: Vec<ConfigFile>,
-    /// The paths are absolute.
+    /// The merged configuration. Its paths are absolute.
     pub(super) config: Config,
     /// The absolute path of the folder where the relative paths of `main` start.
     pub(super) folder: PathBuf,
@@ -36,7 +36,7 @@ impl Site {
             return Err(ClusterError::Input(warning));
         }
         let mut paths = files.paths();
-        // In /etc/bindproxy, the system's file is also the one in the working directory.
+        // If the working directory is /etc/bindproxy, the system's configuration file is found twice.
         paths.dedup_by(|later, earlier| is_same_file(later, earlier));
         let first = paths.first().and_then(|path| std::path::absolute(path).ok()).unwrap_or_default();
         let folder = first.parent().unwrap_or(Path::new("/")).to_owned();

@@ -14,7 +14,7 @@ use crate::config::{Cluster, Config, Loaded};
 /// The folders that the systemd unit creates when it starts, and the only ones in which it can keep files.
 const SERVICE_FOLDERS: [&str; 2] = ["/var/lib/bindproxy", "/var/log/bindproxy"];
 
-/// Adds to the findings of `check --connect` on the new host, whose name is `host`.
+/// Adds further results to those of `check --connect` on the new host, whose name is `host`.
 pub(super) async fn review(report: &mut CheckReport, loaded: &Loaded, host: &str, layout: Layout) {
     let config = &loaded.config;
     let findings = &mut report.findings;
@@ -36,7 +36,8 @@ pub(super) async fn review(report: &mut CheckReport, loaded: &Loaded, host: &str
     }
 }
 
-/// `check` tests these files as the current user, and before the service has created its folders.
+/// Corrects the results about files that the proxy writes. `check` tests them as the current user, and before the
+/// service has created its folders.
 fn review_written_files(findings: &mut Vec<CheckFinding>, config: &Config) {
     let audit_file = config.audit.as_ref().and_then(|audit| audit.output.file.as_deref());
     let files = [
@@ -54,7 +55,8 @@ fn review_written_files(findings: &mut Vec<CheckFinding>, config: &Config) {
     }
 }
 
-/// This is only a warning, because applications may connect through another name, such as a load balancer's.
+/// Warns if the certificate does not cover this host. This is only a warning, because applications may connect through
+/// another name, such as a load balancer's.
 fn uncovered_host(loaded: &Loaded, host: &str) -> Option<CheckFinding> {
     if loaded.config.server_tls.is_none() || loaded.material.server_names.iter().any(|name| covers(name, host)) {
         return None;

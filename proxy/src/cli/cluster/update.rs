@@ -41,7 +41,7 @@ pub(super) fn update(arguments: &JoinArgs, out: &mut impl Write) -> Result<Outco
     Ok(Outcome::Done)
 }
 
-/// The configuration comes after the files that it refers to.
+/// Installs the invitation's files. The configuration is written after the files that it refers to.
 fn install(
     invitation: &Invitation,
     output: &Output,

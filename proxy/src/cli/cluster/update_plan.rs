@@ -15,7 +15,7 @@ const ONLY_HERE: &str = "which was changed only on this host";
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) replaced: Vec<Part>,
-    /// The parts that are kept, each with the reason.
+    /// The configuration sections and files that the update keeps, each with the reason.
     pub(super) kept: Vec<(Part, &'static str)>,
     /// The names of the invitation's files to install.
     pub(super) files: Vec<String>,
@@ -66,7 +66,8 @@ pub(super) fn plan(
         }
     }
     let sections = || differences.iter().filter(|(part, _)| matches!(part, Part::Section(_)));
-    // The file is replaced as a whole, so a section that was changed here survives only if no other one changes.
+    // The configuration file is replaced as a whole, so a section that was changed on this host survives only if the
+    // update changes no other section.
     let keeps_configuration = !overwrite && sections().all(|(_, it)| *it == Difference::Local);
     let is_elsewhere =
         |name: &str| keeps_configuration && own.places.get(name).is_some_and(|it| *it != output.path(name));
@@ -110,7 +111,7 @@ pub(super) fn plan(
 }
 
 impl Own {
-    /// `names` has the invitation's file for each option.
+    /// `names` maps each option that names a file to that file's name in the invitation.
     fn read(invitation: &Invitation, output: &Output, names: &BTreeMap<String, String>) -> Result<Self, ClusterError> {
         let text = file_changes::read(&output.path(CONFIGURATION_FILE))?;
         let config = portable::parse(&text, portable::ANY_FOLDER.as_ref()).ok();

@@ -16,9 +16,9 @@ pub(super) struct Field {
 }
 
 struct Node {
-    /// As in `upstreams[0].tls.caFile`. It is empty for the root.
+    /// The path of this value, as in `upstreams[0].tls.caFile`. It is empty for the root.
     path: String,
-    /// The bytes of its name, if it is a field.
+    /// The byte range of the value's key, if the value is a field of a mapping.
     key: Option<Range<usize>>,
     /// The bytes of a scalar, or the start of a collection.
     bytes: Range<usize>,

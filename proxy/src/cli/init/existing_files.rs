@@ -21,7 +21,8 @@ impl Output {
         Self::new(folder, matches!(platform, Platform::Host(_)))
     }
 
-    /// Fails early, so that a run that cannot finish does not send the password. [`Self::write`] checks again.
+    /// Fails early, so that an `init` that cannot finish does not send the service account's password. [`Self::write`]
+    /// checks again.
     pub(super) fn reject_existing(&self, inputs: &Inputs) -> Result<(), InitError> {
         match &inputs.platform {
             Platform::Kubernetes(name) => self.is_in_place(&manifest_file(name), None).map(drop),

@@ -34,7 +34,7 @@ pub(super) struct Inspection {
     pub(super) setup: Setup,
     /// What `check --connect` reports about this setup.
     pub(super) report: CheckReport,
-    /// The effect of an old password at the worst server. `None` if no server could be surveyed.
+    /// The effect of an old password at the least protected server. `None` if no server could be inspected.
     pub(super) safety: Option<Safety>,
     pub(super) directories: Vec<Directory>,
 }
@@ -54,7 +54,7 @@ impl Surveyed {
     }
 
     /// Returns all suffixes if the default ones omit accounts. Suffixes that show no accounts are included too, because
-    /// the proxy does not report invisible accounts outside of `baseDNs`.
+    /// their accounts may only be hidden, and the proxy reports hidden accounts only within `baseDNs`.
     fn all_suffixes(&self) -> Option<Vec<String>> {
         let Self::Known { directory, is_readable: _, omitted } = self else { return None };
         let all = directory.base_dns.iter().chain(omitted.iter().map(|it| &it.dn));
@@ -105,7 +105,7 @@ pub(super) async fn inspect(
     Ok(Inspection { setup, report, safety, directories: directories().cloned().collect() })
 }
 
-/// Surveys one server after the other, and stops at the first error. In parallel, an incorrect password of the service
+/// Inspects one server after the other, and stops at the first error. In parallel, an incorrect password of the service
 /// account would fail once at each server, and could lock that account.
 async fn survey(dialer: &Dialer, setup: &Setup) -> Result<Vec<Surveyed>, InitError> {
     let settings = trial_settings(setup)?;
@@ -172,8 +172,8 @@ fn tracking(surveys: &[Surveyed], setup: &Setup) -> Tracking {
     }
 }
 
-/// Runs `check --connect`. Every failure ends `init`, except a missing right: the configuration is correct then, and
-/// the finding contains the access rule to add.
+/// Runs `check --connect`. Every failure ends `init`, except a missing permission of the service account: the
+/// configuration is correct then, and the check result contains the access rule to add.
 async fn check(dialer: &Arc<Dialer>, setup: &Setup) -> Result<CheckReport, InitError> {
     let mut report = connectivity::report(dialer, &trial_configuration(setup)?)
         .await
@@ -227,7 +227,7 @@ fn trial_configuration(setup: &Setup) -> Result<Loaded, InitError> {
     let mut loaded = config::load_text(&lines.join("\n"), folder.path())
         .map_err(|problems| InitError::Input(problems.to_string()))?;
     loaded.material.directory_login.clone_from(&setup.login);
-    // The trial never listens, but the finding about referrals depends on the TLS mode of the listener.
+    // The trial configuration never listens, but the check of referrals depends on the TLS mode of the listener.
     if setup.inputs.server_tls.is_some() {
         loaded.config.listeners.iter_mut().for_each(|listener| listener.tls = config::ListenerTls::LDAPS);
     }

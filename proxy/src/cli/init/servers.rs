@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_url_is_rejected_without_repeating_it() {
+    fn an_invalid_url_is_rejected_without_quoting_it_in_the_error() {
         for (url, expected) in [
             ("http://dc1", "unsupported scheme"),
             ("ldapi://run", "invalid path"),

@@ -21,7 +21,7 @@ pub(super) const SOFT_LOCKOUT_COMMENT: [&str; 2] = [
     "# softLockout: {reserve: 2}",
 ];
 
-/// How much longer than the observation window a failure is cached.
+/// The margin by which a cached failure outlasts the directory's observation window for failed binds.
 const TTL_MARGIN: Duration = Duration::from_secs(300);
 /// The maximum TTL that the configuration allows.
 const MAX_TTL_SECONDS: u64 = 366 * 86_400;

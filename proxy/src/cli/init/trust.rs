@@ -28,9 +28,9 @@ const REFERS_TO_CLEARTEXT: &str = "is a domain controller, so the proxy must con
 pub(super) struct Server {
     pub(super) url: ServerUrl,
     pub(super) verification: Verification,
-    /// True if anonymous clients cannot read its rootDSE.
+    /// True if anonymous clients cannot read the server's rootDSE.
     pub(super) hides_root: bool,
-    /// The addresses of its name whose certificates could not be verified, because they did not respond.
+    /// The addresses of the server's host name whose certificates could not be verified, because they did not respond.
     pub(super) unreached: Vec<SocketAddr>,
 }
 
@@ -138,7 +138,8 @@ async fn machines(dialer: &Dialer, url: &ServerUrl) -> Result<(Vec<Machine>, Vec
     }
 }
 
-/// An upstream has either pins or CAs, so one pinned machine makes all others need a pin too.
+/// An upstream uses either pinned certificates or CAs. So if one machine behind a server's name needs a pinned
+/// certificate, all others need one too.
 async fn verify_machines(
     dialer: &Dialer,
     url: &ServerUrl,
@@ -217,7 +218,7 @@ pub(super) const PIN_WARNING: &str = "With a pin, all logins fail when the certi
 
 enum Fix {
     Advice(String),
-    /// No CA file can make this certificate work.
+    /// No CA file can make this certificate work, so the user must follow this advice or pin the certificate.
     AdviceOrPin(String),
 }
 

@@ -80,7 +80,7 @@ async fn greet(greeting: Greeting, stream: TcpStream, address: SocketAddr, displ
                 None | Some(ClusterRejection::Timeout | ClusterRejection::Limit) => {
                     tracing::debug!(%address, %error, "a greeting on the cluster port failed");
                 }
-                // The greeting code has already logged a warning with both versions.
+                // The handshake code has already logged a warning with both protocol versions.
                 Some(ClusterRejection::Version) => tracing::debug!(%address, %error, "rejected a cluster member"),
                 Some(_) => tracing::warn!(%address, %error, "rejected a connection to the cluster port"),
             }

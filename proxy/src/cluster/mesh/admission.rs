@@ -1,4 +1,4 @@
-//! Decides which pending handshake (greeting) on the cluster port to close when there are too many. Pure.
+//! Decides which pending handshake (greeting) on the cluster port to close when there are too many. Does no I/O.
 //!
 //! Any client that reaches the port can open connections and say nothing. A member speaks at once, so the connection
 //! that has been silent for longest is closed first, and a new one is never turned away.
@@ -9,15 +9,15 @@ use std::net::IpAddr;
 
 use tokio::sync::oneshot;
 
-/// Closes the connection of a greeting when it is dropped.
+/// Closes a connection that is still in its handshake when this value is dropped.
 pub(super) type CloseOnDrop = oneshot::Sender<Infallible>;
 
-/// The maximum number of concurrent greetings.
+/// The maximum number of concurrent handshakes (greetings) on the cluster port.
 const MAX_GREETINGS: usize = 256;
-/// The maximum number of concurrent greetings from one address.
+/// The maximum number of concurrent handshakes (greetings) from one address.
 const MAX_GREETINGS_PER_ADDRESS: usize = 8;
 
-/// Identifies a greeting; later ones are greater.
+/// Identifies a handshake (greeting). Later ones have greater IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GreetingId(u64);
 
@@ -28,7 +28,7 @@ struct Greeting<T> {
     connection: T,
 }
 
-/// The greetings in progress. `T` is a handle that closes a connection.
+/// The handshakes (greetings) in progress. `T` is a handle that closes a connection.
 #[derive(Debug)]
 pub struct Greetings<T> {
     next: u64,
@@ -42,7 +42,7 @@ impl<T> Default for Greetings<T> {
 }
 
 impl<T> Greetings<T> {
-    /// Begins a greeting. If there are too many, returns the connection that has to be closed for it.
+    /// Begins a handshake. If too many are in progress, returns the connection that has to be closed to make room.
     pub fn begin(&mut self, from: IpAddr, connection: T) -> (GreetingId, Option<T>) {
         let from = from.to_canonical();
         let of_this_address = self.under_way.values().filter(|greeting| greeting.from == from).count();
@@ -60,14 +60,14 @@ impl<T> Greetings<T> {
         (id, closed)
     }
 
-    /// Notes that the other side has begun its handshake.
+    /// Notes that the other side has begun its TLS handshake.
     pub fn note_client_hello(&mut self, id: GreetingId) {
         if let Some(greeting) = self.under_way.get_mut(&id) {
             greeting.silent = false;
         }
     }
 
-    /// Removes a greeting, however it ended.
+    /// Removes a pending handshake, however it ended.
     pub fn end(&mut self, id: GreetingId) -> Option<T> {
         self.under_way.remove(&id).map(|greeting| greeting.connection)
     }

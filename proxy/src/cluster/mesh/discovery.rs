@@ -28,7 +28,7 @@ const WAIT_FOR_REMEMBERED: Duration = Duration::from_secs(1);
 const MIN_LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
 /// Answers are cached no longer than this, whatever their TTL, because members come and go within seconds.
 const MAX_CACHE_TTL: Duration = Duration::from_secs(1);
-/// The interval between log entries about a source that keeps failing.
+/// The interval between log entries about a discovery source that keeps failing.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A source of members' addresses.
@@ -107,11 +107,11 @@ pub(in crate::cluster) async fn dial_when_due(mesh: Rc<Mesh>) {
     }
 }
 
-/// The latest answers of the sources.
+/// The latest addresses that each discovery source has returned.
 #[derive(Default)]
 struct Sources {
     answers: BTreeMap<PeerSource, BTreeSet<SocketAddr>>,
-    /// The time of the latest log entry about a source that fails.
+    /// The time of the latest log entry about a discovery source that fails.
     last_logged: BTreeMap<PeerSource, ProcessTick>,
 }
 
@@ -156,7 +156,7 @@ impl Sources {
         services.flat_map(|(_, addresses)| addresses).copied().collect()
     }
 
-    /// Returns the addresses of all sources; `None` until one has answered.
+    /// Returns the addresses of all discovery sources; `None` until one has answered.
     fn addresses(&self) -> Option<BTreeSet<SocketAddr>> {
         (!self.answers.is_empty()).then(|| self.answers.values().flatten().copied().collect())
     }

@@ -1,4 +1,5 @@
-//! Turns a connected socket into a connection between two members: TLS, then greetings.
+//! Turns a connected socket into a connection between two members: TLS, then an exchange of `Hello` messages
+//! (greetings).
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,7 +30,7 @@ const TCP_USER_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time that a process has to begin its handshake. A member begins as soon as it is connected.
 const CLIENT_HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The reason why a greeting failed. The connection is closed.
+/// The reason why the handshake (greeting) with a member failed. The connection is closed.
 #[derive(Debug, Error)]
 pub(super) enum GreetingError {
     #[error("cannot connect: {0}")]
@@ -82,7 +83,8 @@ impl GreetingError {
         }
     }
 
-    /// Returns the reason that is counted; `None` if the other side did nothing wrong.
+    /// Returns the reason under which the metrics count the rejected connection; `None` if the other side did nothing
+    /// wrong.
     pub(super) fn rejection(&self) -> Option<ClusterRejection> {
         match self {
             Self::Tls(PeerError::OtherIdentity) => Some(ClusterRejection::Identity),
@@ -103,14 +105,14 @@ impl GreetingError {
     }
 }
 
-/// A stream to a member, and the bytes that were received after its greeting.
+/// A stream to a member, and the bytes that were received after its `Hello` message.
 pub(super) struct Greeted<S> {
     pub(super) stream: S,
     pub(super) hello: Hello,
     pub(super) unread: Vec<u8>,
 }
 
-/// Opens a connection, and sends this node's greeting first.
+/// Opens a connection, and sends this member's `Hello` message first.
 pub(super) async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) -> Result<Greeted<impl Stream>, GreetingError> {
     let stream = TcpStream::connect(address).await.map_err(GreetingError::Connect)?;
     prepare(&stream).map_err(GreetingError::Connect)?;
@@ -134,8 +136,8 @@ pub(super) async fn dial(mesh: &Rc<Mesh>, address: SocketAddr) -> Result<Greeted
     }
 }
 
-/// Accepts a connection, and greets after the other side has. Calls `on_client_hello` when the other side has begun its
-/// handshake.
+/// Accepts a connection, and sends this member's `Hello` message after the other side's. Calls `on_client_hello` when
+/// the other side has begun its TLS handshake.
 pub(super) async fn answer(
     mesh: &Rc<Mesh>,
     stream: TcpStream,
@@ -156,9 +158,9 @@ pub(super) async fn answer(
     match refusal {
         None => {
             send_message(mesh, &mut stream, &Message::Hello(mine)).await?;
-            // A member that dials a second address of this member, such as that of a Service, hangs up when it reads
-            // the greeting. So a connection replaces the connection in use only after the member has sent something
-            // more on it.
+            // A peer that is already connected may dial a second address of this member, such as that of a Service. It
+            // hangs up when this member's `Hello` shows the duplicate. So a new connection replaces the one in use only
+            // after the peer has sent something more on it.
             let is_second = mesh.is_linked(hello.node, Direction::Accepted);
             if is_second && unread.is_empty() && stream.read_buf(&mut unread).await? == 0 {
                 return Err(GreetingError::Alias(hello.node));

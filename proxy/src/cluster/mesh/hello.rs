@@ -1,4 +1,4 @@
-//! Negotiates the protocol between two members. Pure.
+//! Negotiates the protocol between two members. Does no I/O.
 
 use bindproxy_core::cluster::message::{Hello, HelloRefusal};
 
@@ -7,7 +7,7 @@ use bindproxy_core::cluster::message::{Hello, HelloRefusal};
 pub struct Agreed {
     /// The newest version that both know.
     pub protocol: u16,
-    /// The optional parts that both know.
+    /// The optional protocol features that both members know.
     pub features: u64,
 }
 

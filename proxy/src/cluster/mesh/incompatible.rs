@@ -1,7 +1,7 @@
-//! Members whose messages this one cannot read. Pure.
+//! Tracks the members whose messages this member cannot decode. Does no I/O.
 //!
-//! Their greeting is refused for a while. A member may dial again at once after a connection that was
-//! closed, but it waits after a refusal.
+//! Their handshake is refused for a while. A member may dial again at once after a connection that was closed, but it
+//! waits after a refusal.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use std::time::Duration;
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::time::ProcessTick;
 
-/// The shortest time for which [`super::dial_plan`] does not redial such a member. The refusal lasts no longer, so that
-/// the next attempt is not refused automatically.
+/// How long a member with an incompatible protocol is refused. It equals the shortest time for which
+/// [`super::dial_plan`] does not redial such a member, so that the next attempt is not refused automatically.
 const REFUSAL_DURATION: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default)]

@@ -10,8 +10,8 @@ use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
 use super::Mesh;
 use super::link::Link;
 
-/// Sends a member that has connected the list of the other members that have connected. So of any two such members, the
-/// later one learns of the earlier one.
+/// Sends a newly connected member the list of the other members that have connected to this one. So of any two such
+/// members, the later one learns of the earlier one.
 ///
 /// The list has the addresses from which the members connected. An address that this member has dialled may belong to a
 /// Service, which leads to a different pod each time.
@@ -37,8 +37,8 @@ pub(super) fn on_message(mesh: &Mesh, from: &Link, message: &Message) {
             mesh.plan.borrow_mut().introduced(members, mesh.process_now());
             mesh.plan_changed.notify_one();
         }
-        // Each member starts a comparison every 10 s, and is then introduced again to the members that it could not
-        // reach.
+        // Each member starts an anti-entropy comparison every 10 s. It then gets the list of members again, so that it
+        // retries those that it could not reach.
         Message::Compare { .. } => send(mesh, from),
         Message::Update { phase: MemberPhase::Leaving, keys: _ } => from.has_said_goodbye.set(true),
         _ => {}

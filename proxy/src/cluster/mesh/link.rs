@@ -21,8 +21,8 @@ use crate::metrics::cluster::MessageKind;
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(6);
 /// The time that a closing connection has to write what is queued.
 pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Statistics and answers to searches are dropped while this many bytes wait, so that they never delay a lease or the report
-/// of a write.
+/// Statistics and answers to searches are dropped while this many bytes wait, so that they never delay a permission to
+/// forward a bind or the notice of a directory write.
 const BUSY_QUEUE_BYTES: usize = 256 * 1024;
 /// The maximum size of a TLS record.
 const READ_BYTES: usize = 16 * 1024;
@@ -55,8 +55,8 @@ pub(super) struct Link {
     pub(super) node: NodeId,
     /// The member's name, for the log.
     pub(super) name: String,
-    /// The address on which the member presumably listens: the address of the other end, with the port from its
-    /// greeting.
+    /// The address on which the member presumably listens: the address of the other end, with the port from its `Hello`
+    /// message.
     pub(super) listens: SocketAddr,
     pub(super) has_said_goodbye: Cell<bool>,
     pub(super) outbox: Outbox,
@@ -180,7 +180,7 @@ impl Frames {
     }
 }
 
-/// Returns the kind under which a message is counted.
+/// Returns the kind under which the metrics count a message.
 pub(super) fn kind(message: &Message) -> MessageKind {
     match message {
         Message::Hello(_) | Message::Refused(_) => MessageKind::Hello,

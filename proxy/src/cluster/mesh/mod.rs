@@ -1,5 +1,5 @@
-//! The state that the tasks of the cluster's thread share: the node, its connections, and the requests that wait for
-//! answers.
+//! The state that the tasks of the cluster's thread share: the cluster's state machine (the node), its connections, and
+//! the requests that wait for answers.
 //!
 //! It finds members (`discovery`, `introductions`, `dial_plan`), accepts them (`accept`, `admission`), greets them
 //! (`greeting`, `hello`), serves their connections (`serve`, `link`, `outbox`) and performs the node's effects
@@ -64,12 +64,12 @@ pub struct Process {
 
 /// The part of the process that serves clients.
 pub trait Host: Send {
-    /// Passes verdicts and leases on to the binds of this process that wait for them.
+    /// Passes answers, and permissions to go to the directory, on to the binds of this process that wait for them.
     fn release(&self, released: Vec<(Waiter, Release)>);
 
-    /// Counts and logs what other members learned.
+    /// Counts and logs the cache changes that came from other members.
     fn learned(&self, effects: &[StoreEffect]);
-    /// Notes that other members have reported later logins with known passwords.
+    /// Notes that other members have reported newer logins with passwords that were already known-good.
     fn refreshed(&self);
     /// Passes another member's update on to the search cache.
     fn searches(&self, update: &SearchUpdate);
@@ -87,7 +87,7 @@ pub(super) struct Mesh {
     links: RefCell<BTreeMap<LinkId, Rc<Link>>>,
     next_link: Cell<u64>,
     events: mpsc::Sender<NodeEvent>,
-    /// Sessions that wait for a name's coordinating member.
+    /// Sessions that wait for permission to forward a bind, from the member that coordinates its name.
     pub(super) asks: RefCell<BTreeMap<AskId, mpsc::UnboundedSender<Permission>>>,
     pub(super) gathers: RefCell<BTreeMap<u64, mpsc::UnboundedSender<GatherReply>>>,
     next_gather: Cell<u64>,
@@ -100,7 +100,7 @@ pub(super) struct Mesh {
     pub(super) plan_changed: Notify,
     /// Wakes discovery, because a member came or went.
     pub(super) ask_again: Notify,
-    /// Incoming connections whose greeting is not complete yet.
+    /// Incoming connections whose handshake is not complete yet.
     pub(super) greetings: RefCell<Greetings<CloseOnDrop>>,
 }
 
@@ -158,7 +158,7 @@ impl Mesh {
         self.greeting_timeout
     }
 
-    /// Returns this node's greeting as of now.
+    /// Returns this member's current `Hello` message, which begins each connection.
     pub(super) fn hello(&self) -> Hello {
         self.node.borrow().hello(&self.process.cache, self.process.time.now())
     }
@@ -275,7 +275,8 @@ impl Mesh {
     fn gather(&self, query: Option<Vec<u8>>, replies: mpsc::UnboundedSender<GatherReply>) {
         let (mut asked, mut cut_off) = (Vec::new(), Vec::new());
         for member in self.node.borrow().members().filter(|member| member.state() != State::Left) {
-            // As in the node: queries go to all members that it dialled, barriers only to those that share a key.
+            // The same rule as in the cluster's state machine: a query goes to all members that this one has dialed. A
+            // request that only waits for earlier gossip to be processed goes only to members that share a hashing key.
             let node = self.node.borrow();
             let channel = match query {
                 Some(_) => member.dialled,
@@ -311,7 +312,7 @@ impl Mesh {
         self.asks.borrow_mut().retain(|_, replies| !replies.is_closed());
     }
 
-    /// Feeds the node one event, performs its effects, and handles the events that result.
+    /// Feeds one event to the cluster's state machine, performs its effects, and handles the events that result.
     pub(super) fn handle(&self, event: NodeEvent) {
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
@@ -321,7 +322,7 @@ impl Mesh {
         }
     }
 
-    /// Lets the node send the facts that it has collected.
+    /// Lets the cluster's state machine send the gossip that it has collected.
     pub(super) fn flush(&self) {
         let now = self.process.time.now();
         let effects = self.node.borrow_mut().flush(&self.process.cache, now);

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use tokio::sync::Notify;
 
-/// The maximum size of the queued facts. Further facts are dropped, and anti-entropy repairs the loss.
+/// The maximum size of the queued gossip. Further gossip is dropped, and anti-entropy repairs the loss.
 pub(super) const MAX_QUEUED_BYTES: usize = 4 * 1024 * 1024;
-/// Additional room for messages that must not be lost, for when facts fill the rest.
+/// Additional room for messages that must not be lost, for when gossip fills the rest of the queue.
 const RESERVE_BYTES: usize = 1024 * 1024;
 /// A write takes whole frames until it has this many bytes.
 const WRITE_BATCH_BYTES: usize = 64 * 1024;
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn facts_beyond_the_queue_limit_are_dropped_but_other_messages_are_still_queued() {
+    async fn gossip_beyond_the_queue_limit_is_dropped_but_other_messages_are_still_queued() {
         let outbox = Outbox::default();
         let quarter = frame(MAX_QUEUED_BYTES / 4);
         for _ in 0..4 {

@@ -1,4 +1,5 @@
-//! Performs the effects that the node returns: queues messages, answers sessions, updates metrics.
+//! Performs the effects that the cluster's state machine (the node) returns: queues messages, answers sessions, updates
+//! metrics.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -74,7 +75,7 @@ impl Mesh {
         let frame: Frame = bytes.into();
         let (now, metrics, kind) = (self.process_now(), self.metrics(), link::kind(message));
         for link in links {
-            // If the connection is gone, the node is about to be notified of that.
+            // If the connection is gone, the cluster's state machine is about to be notified of that.
             let Some(link) = self.links.borrow().get(link).cloned() else { continue };
             match link.send(message, &frame, repairable, now) {
                 Pushed::Queued => metrics.message(MessageDirection::Out, kind, frame.len()),

@@ -1,4 +1,4 @@
-//! Serves one connection with another member, from the end of the greetings to the end of the connection.
+//! Serves one connection with another member, from the end of the handshake to the end of the connection.
 
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -12,7 +12,7 @@ use super::link::{CLOSE_TIMEOUT, Frames, Link, LinkEnd, MAX_IDLE_BUFFER_BYTES, S
 use super::{Mesh, introductions};
 use crate::metrics::cluster::{ClusterRejection, MessageDirection};
 
-/// Serves a connection after the greetings, until it ends.
+/// Serves a connection after the handshake, until it ends.
 pub(super) async fn run<S: Stream>(
     mesh: &Rc<Mesh>,
     direction: Direction,
@@ -36,7 +36,8 @@ pub(super) async fn run<S: Stream>(
     });
     gauge.inc();
     tracing::debug!(member = %link.name, %address, ?direction, "a connection with a member is up");
-    // The node learns of the connection before its first message, because both events use the same channel.
+    // The cluster's state machine learns of the connection before its first message, because both events use the same
+    // channel.
     let end = match mesh.report(NodeEvent::Linked { link: id, direction, hello: hello.clone() }).await {
         Ok(()) => serve(mesh, &link, stream, unread).await,
         Err(_) => LinkEnd::Ended("the process is shutting down"),
@@ -50,12 +51,12 @@ pub(super) async fn run<S: Stream>(
         mesh.plan.borrow_mut().hung_up(caller);
     }
     tracing::debug!(member = %link.name, %address, ?direction, why = %end, "a connection with a member ended");
-    // If the node is gone, the process is ending.
+    // If the cluster's state machine is gone, the process is ending.
     let _ = mesh.report(NodeEvent::Unlinked { link: id }).await;
     if link.has_said_goodbye.get() { Parting::Goodbye } else { Parting::Silence }
 }
 
-/// Dials back the member that opened a connection, because facts and requests go only over connections that this node
+/// Dials back the member that opened a connection, because gossip and requests go only over connections that this node
 /// dialled. Returns the address to forget when the connection ends.
 fn called(mesh: &Mesh, link: &Link) -> Option<SocketAddr> {
     let reached = mesh.is_linked(link.node, Direction::Dialled);
@@ -71,7 +72,7 @@ fn called(mesh: &Mesh, link: &Link) -> Option<SocketAddr> {
     remembered.then_some(link.listens)
 }
 
-/// Serves a connection until it ends. `unread` came with the greeting.
+/// Serves a connection until it ends. `unread` holds the bytes that arrived after the handshake message.
 async fn serve(mesh: &Rc<Mesh>, link: &Rc<Link>, stream: impl Stream, unread: Vec<u8>) -> LinkEnd {
     let (reading, writing) = tokio::io::split(stream);
     tokio::select! {
@@ -90,8 +91,8 @@ async fn read(mesh: &Rc<Mesh>, link: &Link, mut stream: ReadHalf<impl Stream>, u
                     let metrics = mesh.metrics();
                     metrics.message(MessageDirection::In, kind(&message), bytes);
                     introductions::on_message(mesh, link, &message);
-                    // This waits while the node has a backlog, so that backpressure fills the other side's queue and
-                    // not this member's.
+                    // This waits while the cluster's state machine has a backlog, so that backpressure fills the other
+                    // side's queue and not this member's.
                     if mesh.report(NodeEvent::Received { link: link.id, message }).await.is_err() {
                         return LinkEnd::Ended("the process is shutting down");
                     }

@@ -1,4 +1,4 @@
-//! Compares the settings and secrets of two members without revealing them. Pure.
+//! Compares the settings and secrets of two members without revealing them. Does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -25,9 +25,10 @@ pub struct ClusterFiles {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fingerprints {
-    /// The version of the fingerprint format. Another release may serialize the same settings differently.
+    /// The version of the format of the settings' fingerprints. Another release may serialize the same settings
+    /// differently.
     schema: u32,
-    /// The fingerprints under each hashing key, the current key first.
+    /// The fingerprints of the settings under each hashing key, the current key first.
     keyed: Vec<Keyed>,
 }
 
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_compared_during_a_rotation_and_passwords_only_for_the_same_account() {
+    fn settings_are_compared_during_a_key_rotation_and_passwords_only_for_the_same_service_account() {
         let own = member(&[2, 1], &[(SOFT_LOCKOUT, b"on"), (ACCOUNT, b"a"), (PASSWORD, b"x")]);
         let theirs = |account| member(&[1], &[(SOFT_LOCKOUT, b"off"), (ACCOUNT, account), (PASSWORD, b"y")]);
         assert_eq!(own.compare(&theirs(b"a")).unwrap().settings, [PASSWORD, SOFT_LOCKOUT]);

@@ -1,4 +1,4 @@
-//! The members that a cluster with static discovery has met, and which of them are absent. Pure.
+//! The members that a cluster with static discovery has met, and which of them are absent. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ pub enum Answer {
 pub struct Sightings {
     /// The entries of `cluster.discovery.static`, with their addresses. `None` until an entry has been looked up.
     pub listed: BTreeMap<String, Option<BTreeSet<SocketAddr>>>,
-    /// An address is absent until its first attempt has ended.
+    /// What has answered at each address. An address is absent until the first attempt to dial it has ended.
     pub answers: BTreeMap<SocketAddr, Answer>,
 }
 
@@ -53,7 +53,8 @@ impl Sightings {
         self.listed.get(entry).into_iter().flatten().flatten().filter_map(|address| self.answers.get(address))
     }
 
-    /// The hostname counts too, because a member behind NAT may be unable to reach its own entry.
+    /// Returns true if this entry of `cluster.discovery.static` leads to the named member. A matching hostname is
+    /// enough, because a member behind NAT may be unable to reach its own entry.
     fn leads_to(&self, entry: &str, name: &str) -> bool {
         let host = entry.rsplit_once(':').map_or(entry, |(host, _)| host);
         let has_name = [host, host.split('.').next().unwrap_or(host)].iter().any(|it| it.eq_ignore_ascii_case(name));
@@ -122,7 +123,7 @@ impl KnownMembers {
             }
             known.listed_as.extend(sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name)).cloned());
             addresses.extend(found);
-            // An entry with several addresses stands for several members.
+            // An entry of `cluster.discovery.static` with several addresses stands for several members.
             let is_single = |entry: &&String| sightings.answers_at(entry).all(is_its);
             entries.extend(known.listed_as.iter().filter(is_single).cloned());
         }
@@ -183,7 +184,7 @@ impl KnownMembers {
         others.filter_map(|(_, known)| known.address).collect()
     }
 
-    /// Returns true if this entry has led only to members that were removed.
+    /// Returns true if this entry of `cluster.discovery.static` has led only to members that were removed.
     pub(super) fn is_obsolete(&self, entry: &str) -> bool {
         let mut members = self.0.values().filter(|known| known.listed_as.contains(entry)).peekable();
         members.peek().is_some() && members.all(Known::is_removed)
@@ -256,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removal_and_its_undo_take_precedence_over_the_list_of_a_restored_member() {
+    fn removing_a_member_and_undoing_that_take_precedence_over_an_older_member_list() {
         let mut known = KnownMembers::default();
         absent_after(&mut known, &["a", "b"]);
         let (backup, sightings) = (known.clone(), seeing(&["a", ""]));

@@ -22,7 +22,7 @@ pub use self::known::{Answer, KnownMembers};
 pub use self::saved::{INVITED_MEMBERS_FILE, SavedMembers};
 pub use self::warnings::warnings;
 
-/// What is expected of the other members.
+/// What this member expects of the other members: that they stay present, that they have the same settings, or neither.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Oversight {
@@ -30,7 +30,8 @@ pub enum Oversight {
     PresenceAndSettings,
     /// With DNS discovery: members come and go, so only their settings are compared.
     Settings,
-    /// Without a cluster, or with the operator, which rolls out the settings and reports the weakest pod itself.
+    /// Nothing is expected without a cluster, or with the operator, which rolls out the settings and reports the least
+    /// protected pod itself.
     #[default]
     #[serde(other)]
     Nothing,
@@ -42,8 +43,8 @@ pub enum Oversight {
 pub struct Profile {
     oversight: Oversight,
     fingerprints: Fingerprints,
-    /// The member's own safety verdict. It ignores the other members, or two members would keep each other's outdated
-    /// verdict alive.
+    /// The member's own assessment of whether an old password can lock an account. It ignores the other members, or two
+    /// members would keep each other's outdated assessment alive.
     verdict: Option<Safety>,
     members: KnownMembers,
 }
@@ -129,8 +130,8 @@ impl Overview {
         self.0.lock().own.members.is_obsolete(entry)
     }
 
-    /// Records the replies to one round of profile queries. `None` stands for a release that has no profile. A member
-    /// that has not replied keeps its last profile while it is connected.
+    /// Records the profiles (self-descriptions) that the other members have sent in one round of queries. `None` stands
+    /// for a release that has no profile. A member that has not replied keeps its last profile while it is connected.
     pub fn note_profiles(&self, replies: Vec<(String, Option<Profile>)>, report: &ClusterReport) {
         let state = &mut *self.0.lock();
         let mut met = BTreeSet::from([report.node.clone()]);
@@ -160,7 +161,7 @@ impl Overview {
         state.own.members.absent(&present(report), &state.sightings).into_iter().map(|member| member.name).collect()
     }
 
-    /// Adds the missing members and the differences.
+    /// Adds the missing members, and the differences in the members' settings, to the report.
     pub fn complete(&self, mut report: ClusterReport) -> ClusterReport {
         let state = self.0.lock();
         let mut missing = state.own.members.absent(&present(&report), &state.sightings);
@@ -181,7 +182,7 @@ impl Overview {
         report
     }
 
-    /// Returns the node name, and the change for the other members.
+    /// Removes a member, or undoes its removal. Returns its node name, and the change to send to the other members.
     pub fn set_removed(
         &self,
         name: &str,
@@ -212,13 +213,15 @@ fn present(report: &ClusterReport) -> BTreeSet<&str> {
     alive.map(|member| member.name.as_str()).chain([report.node.as_str()]).collect()
 }
 
-/// Returns the verdict of the weakest other member, if it is known not to be safe. `report` must be complete.
+/// Returns the lockout risk of the least protected other member, if it is known not to be safe. `report` must already
+/// include the missing members and the differences in settings.
 pub fn weakest(report: &ClusterReport) -> Option<Safety> {
     let unprotected = |gap| Safety::Unprotected { gap };
     let mut verdicts = Vec::new();
     for member in &report.members {
         verdicts.extend(member.lockout.filter(|it| it.is_at_risk() || *it == Safety::Shadow));
-        // These two differences between members do not show in any member's own verdict.
+        // A different hashing key or different soft lockout settings are a risk that no member's own safety assessment
+        // shows.
         let differs = |section| member.comparison.as_ref().is_some_and(|it| it.settings.iter().any(|it| it == section));
         verdicts.extend(differs(HASH_KEY).then_some(unprotected(UnprotectedReason::DifferentKey)));
         verdicts.extend(differs(SOFT_LOCKOUT).then_some(unprotected(UnprotectedReason::DifferentSoftLockout)));

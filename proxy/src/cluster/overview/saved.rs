@@ -1,4 +1,4 @@
-//! The file in which a member keeps the members that it has met. An invitation carries a copy.
+//! The file in which a member keeps the members that it has met. An invitation for a new host carries a copy.
 
 use std::path::{Path, PathBuf};
 
@@ -30,8 +30,8 @@ impl SavedMembers {
         Some(path.into())
     }
 
-    /// Returns nothing if the file was written for another name or list. A cloned host that was given its own list would
-    /// otherwise connect to the cluster of its original.
+    /// Returns nothing if the file was written for another cluster name or discovery list. A cloned host that was given
+    /// its own list would otherwise connect to the cluster of its original.
     pub fn read(path: &Path, cluster: &Cluster) -> Option<Self> {
         let saved: Self = serde_json::from_slice(&read_bounded(path).ok()?).ok()?;
         (saved.cluster == cluster.name && Some(&saved.listed) == cluster.discovery.addresses.as_ref()).then_some(saved)

@@ -71,8 +71,8 @@ pub struct Pin {
 
 impl Pin {
     /// Returns true once half of the certificate's lifetime has passed, because automatic renewal happens long before
-    /// expiry. A certificate that has expired and is still in use, such as the one that Samba generates for itself, may
-    /// stay for years.
+    /// expiry. A certificate that has already expired, such as the one that Samba generates for itself, may stay in use
+    /// for years.
     pub fn is_due_for_renewal(&self, now_unix: i64) -> bool {
         let tls::Validity { not_before_unix, not_after_unix, .. } = self.validity;
         let notice = EXPIRY_NOTICE_SECONDS.max(not_after_unix.saturating_sub(not_before_unix) / 2);

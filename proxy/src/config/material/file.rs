@@ -12,7 +12,7 @@ pub(super) fn contents(report: &mut Report, path: &str, file: &Path) -> Option<Z
         return None;
     }
     if file.as_os_str().as_encoded_bytes().contains(&b'\n') {
-        // The value is not repeated, because it may be a private key.
+        // The message does not quote the field's value, because it may be a private key.
         report.problem(
             path,
             &[],

@@ -26,13 +26,14 @@ pub struct Material {
     pub server_tls: Option<tls::ServerConfigs>,
     /// The DNS names and IP addresses in the certificate of `server_tls`.
     pub server_names: Vec<String>,
-    /// By upstream name; present for every upstream whose `tls.mode` is not `Disabled`.
+    /// The TLS client settings by upstream name; present for every upstream whose `tls.mode` is not `Disabled`.
     pub upstream_tls: BTreeMap<String, Arc<rustls::ClientConfig>>,
     /// By upstream name: the certificates that `upstream_tls` accepts.
     pub upstream_trust: BTreeMap<String, Trust>,
     /// The hash of the files from which `upstream_tls` was made.
     pub upstream_tls_hash: [u8; 32],
-    /// By the names of relay and target; present for every target whose `tls.mode` is not `Disabled`.
+    /// The TLS client settings by relay name and target name; present for every target whose `tls.mode` is not
+    /// `Disabled`.
     pub relay_tls: BTreeMap<(String, String), Arc<rustls::ClientConfig>>,
     /// For the syslog server of `audit`; present if its `tls.mode` is not `Disabled`.
     pub syslog_tls: Option<Arc<rustls::ClientConfig>>,

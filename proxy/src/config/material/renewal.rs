@@ -1,4 +1,4 @@
-//! Combines the files of a reload with those in use, when only some of them can be taken.
+//! Combines newly read certificates and keys with those in use, when a reload can apply only some of them.
 
 use super::Material;
 use super::certificates::{CertificateRole, Remote};

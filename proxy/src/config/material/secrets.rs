@@ -19,7 +19,7 @@ impl Secrets<'_> {
         let file = file?;
         let remedy = "create one with `head -c 32 /dev/urandom | base64`";
         if ends_with_a_key(file) && !file.exists() {
-            // The value is not repeated, because it is the secret.
+            // The message does not quote the field's value, because the value is the secret itself.
             self.report.problem(
                 path,
                 &[],
@@ -93,7 +93,8 @@ impl Secrets<'_> {
 }
 
 /// Returns whether the field contains a key instead of the path of its file. Base64 has slashes, so the key may look
-/// like several path components. A relative path has the folder in front.
+/// like several path components. Only the end is examined, because the configuration's folder has been prepended to a
+/// relative path.
 fn ends_with_a_key(file: &Path) -> bool {
     let path = file.as_os_str().as_encoded_bytes();
     [44, 43].into_iter().any(|length| {

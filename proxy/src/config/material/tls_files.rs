@@ -45,7 +45,8 @@ impl TlsFiles<'_> {
             (ClientCertificate::None, _) => tls::ClientAuthentication::None,
             (ClientCertificate::Optional, Some(roots)) => tls::ClientAuthentication::Optional(roots),
             (ClientCertificate::Required, Some(roots)) => tls::ClientAuthentication::Required(roots),
-            // The missing CAs are reported already. The proxy never falls back to a weaker configuration.
+            // The missing client CAs have already been reported as a problem. The proxy never falls back to a weaker
+            // TLS configuration.
             (ClientCertificate::Optional | ClientCertificate::Required, None) => return None,
         };
         let identity = identity?;
@@ -133,12 +134,14 @@ impl TlsFiles<'_> {
         let roots = self.authorities("cluster.caFile", &cluster.ca_file, &CertificateRole::ClusterCa);
         let (identity, roots) = (identity?, roots?);
         if !is_cluster_name(&cluster.name) {
-            // No certificate could carry this name. The validation rules have reported it already.
+            // The server name is not one that a certificate could carry. The validation rules have already reported
+            // that.
             return None;
         }
         let now = identity.moment_of_validity(self.surroundings.now_unix);
         match tls::check_peer_identity(&identity, Arc::clone(&roots), &cluster.name, now) {
-            // Certificates outside their validity period cause only a warning, as everywhere.
+            // A certificate outside its validity period causes only a warning here, as for all other configured
+            // certificates.
             Ok(()) | Err(PeerError::Expired | PeerError::NotYetValid) => {}
             Err(error) => {
                 let remedy = match error {

@@ -9,10 +9,11 @@ use crate::codec::code;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BoundAs {
     Anonymous,
-    /// A user. The connection may be checked out for a simple bind, or for anything after an anonymous bind.
+    /// Bound as a user. The pool may hand out the connection for a simple bind. Any other request needs an anonymous
+    /// bind first.
     Somebody,
-    /// The proxy's own service account. No client may act as it, so the connection is checked out like one of
-    /// `Somebody`.
+    /// Bound as the proxy's own service account. No client may act as that account, so the pool treats the connection
+    /// as it does for `Somebody`.
     ServiceAccount(ServiceAccountId),
     /// The proxy cannot tell, or the connection holds state that the next session would notice. It is never reused.
     Unknown,
@@ -26,8 +27,9 @@ impl BoundAs {
     /// Returns the identity after `bind` was answered with `code`, which is `None` if the answer was no BindResponse.
     ///
     /// A failed bind does not make a connection anonymous: Samba keeps the previous user, and OpenLDAP 2.5 continues as
-    /// the user whose expired password it has just rejected. Other versions and SASL lead to `Unknown`, because 389 DS
-    /// keeps the protocol version with the connection, and slapd the text of a failed SASL bind.
+    /// the user whose expired password it has just rejected. Binds of other LDAP versions and SASL binds lead to
+    /// `Unknown`, because 389 DS keeps the protocol version with the connection, and slapd keeps the diagnostic text of
+    /// a failed SASL bind.
     pub fn after(self, bind: &Bind, code: Option<u32>) -> Self {
         if bind.version() != 3 || !bind.is_simple() {
             return Self::Unknown;

@@ -59,7 +59,7 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// Returns the error text, with the fix if TLS failed. For an upstream, `diagnose` gives more detail.
+    /// Returns the error text, with a suggested fix if TLS failed. For an upstream, `diagnose` gives more detail.
     pub fn with_remedy(&self) -> String {
         match self {
             Self::Tls(fault) => format!("{self}; {}", fault.remedy()),
@@ -67,7 +67,8 @@ impl ConnectError {
         }
     }
 
-    /// Returns true if no server was reached. The error of another address is then more informative.
+    /// Returns true if the attempt reached no server. The error from another address of the host is then more
+    /// informative.
     pub fn is_unreached(&self) -> bool {
         matches!(self, Self::Refused { .. } | Self::Timeout(_))
     }
@@ -103,7 +104,8 @@ impl Dialer {
         Self { resolver: Arc::default(), routes: Routes::default(), reachability: Reachability::default(), clock }
     }
 
-    /// Opens a connection to `target` within `limit`, trying all addresses of its host. A failure returns `permit`.
+    /// Opens a connection to `target` within `limit`, trying all addresses of its host. On failure, `permit` (the right
+    /// to open one connection) is given back.
     pub async fn connect(
         &self,
         target: &Arc<Target>,
@@ -121,14 +123,15 @@ impl Dialer {
         Err(errors.into_iter().min_by_key(ConnectError::is_unreached).unwrap_or(ConnectError::Timeout(limit)))
     }
 
-    /// Returns the addresses of `target`, the best first. While the name servers fail or are silent, these are the last
-    /// ones that they gave: a client that connects directly has them in its cache, often for an hour.
+    /// Returns the addresses of `target`, the best first. While DNS fails or does not respond, the addresses from its
+    /// last answer are used. A client without the proxy would have them in its DNS cache too, often for an hour.
     pub async fn addresses(&self, target: &Target, limit: Duration) -> Result<Vec<Arc<Address>>, ConnectError> {
         let Some(port) = target.endpoint.port() else { return Ok(target.state.addresses.in_order(&[None])) };
         let found: Vec<_> = match self.resolve(&target.endpoint, limit).await {
             Ok(found) => found.into_iter().map(|address| Some(SocketAddr::new(address, port))).collect(),
             Err(error @ ResolveError::Lookup { .. }) => {
-                // The name is gone, so a later outage of DNS must not bring its addresses back.
+                // DNS says that the name no longer exists. Forget its addresses, so that a later DNS outage does not
+                // fall back to them.
                 target.state.addresses.forget_last_answer();
                 return Err(error.into());
             }
@@ -160,7 +163,7 @@ impl Dialer {
         self.addresses(target, if is_known { MAX_WAIT_FOR_KNOWN_NAME.min(limit / 2) } else { limit }).await
     }
 
-    /// Returns the addresses of `target` as soon as its name leads to none of `former`.
+    /// Waits until the host name of `target` resolves to none of the `former` addresses, and returns the new ones.
     pub async fn wait_for_move(&self, target: &Target, former: &[Arc<Address>]) -> Vec<Arc<Address>> {
         let is_new = |address: &Arc<Address>| former.iter().all(|known| known.socket != address.socket);
         loop {
@@ -191,8 +194,9 @@ impl Dialer {
             other => other,
         })?;
         if let Transport::Tcp(stream) = &transport {
-            // The option is not set in `prepare`, because it also ends connections to a server that stops reading for
-            // that long. A directory never does that, but other servers may. Setting it cannot fail on a TCP socket.
+            // The TCP_USER_TIMEOUT option is not set in `prepare`, because it also ends connections to a server that
+            // stops reading for that long. A directory never does that, but other servers may. Setting it cannot fail
+            // on a TCP socket.
             let _ = linux_options::set_user_timeout(&socket2::SockRef::from(stream), TCP_USER_TIMEOUT);
         }
         let mut connection = UpstreamConnection::new(transport, target.clone(), address, self.clock);
@@ -226,7 +230,8 @@ impl Dialer {
         }
     }
 
-    /// Has a timeout of its own, so that a silent DNS server is not mistaken for a dead directory.
+    /// Resolves the host name under a separate timeout, so that an unresponsive DNS server is not mistaken for a dead
+    /// directory.
     async fn resolve(&self, endpoint: &TargetAddress, limit: Duration) -> Result<Vec<IpAddr>, ResolveError> {
         match endpoint {
             TargetAddress::Socket(_) => Ok(Vec::new()),
@@ -359,7 +364,8 @@ async fn start_tls(connection: &mut UpstreamConnection, tls: &TargetTls, limit: 
             return Err(ConnectError::StartTlsRefused { code, diagnostic });
         }
         if !connection.unread.is_empty() {
-            // Clear text behind the answer may have been injected. It must not be read as part of the encrypted stream.
+            // Clear text after the StartTLS response may have been injected. It must not be read as part of the
+            // encrypted stream.
             return Err(ConnectError::Tls(TlsFault::Other("clear text after the StartTLS answer".to_owned())));
         }
     }

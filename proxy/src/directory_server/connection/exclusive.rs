@@ -17,7 +17,7 @@ use crate::net::stream::Transport;
 pub struct ExclusiveConnection {
     pub(crate) connection: UpstreamConnection,
     pub(crate) outbox: Outbox,
-    /// Bytes still to come of the message that is being passed on.
+    /// The number of bytes still to be received of the message that is being streamed to the client.
     pub(crate) streaming: usize,
     /// True after an operation was abandoned, because the directory may still answer it.
     pub(crate) expects_strays: bool,
@@ -63,7 +63,8 @@ impl ExclusiveConnection {
         self.streaming == 0 && self.outbox.is_empty() && self.connection.is_clean()
     }
 
-    /// Counts a logged-in connection among those that are not returned to the pool when other sessions wait.
+    /// Counts a logged-in connection as one that its session keeps, even when other sessions are waiting for a
+    /// connection.
     pub(crate) fn count_as_login(&mut self) {
         if !self.connection.is_anonymous() {
             self.connection.slot = self.connection.slot.take().and_then(|slot| slot.pass_to(SlotKind::Login));
@@ -73,7 +74,7 @@ impl ExclusiveConnection {
     /// Sends a bind and waits for its answer.
     ///
     /// # Errors
-    /// The directory may have counted the bind. The connection cannot be used any more.
+    /// After an error, the directory may still have counted the bind, and the connection cannot be used any more.
     pub async fn bind(
         &mut self,
         bind: &Bind,
@@ -97,7 +98,7 @@ impl ExclusiveConnection {
     /// one.
     ///
     /// # Errors
-    /// The connection cannot be used any more.
+    /// After an error, the connection cannot be used any more.
     pub async fn bind_anonymously(&mut self, limit: Duration) -> Result<bool, ExchangeError> {
         self.connection.bind_anonymously(limit).await
     }

@@ -1,7 +1,7 @@
-//! Ends the login that some directories derive from the connection itself.
+//! Ends the implicit login that some directories give the proxy because of its client certificate or unix socket.
 //!
-//! 389 DS and Active Directory log in the proxy by its client certificate, a unix socket by its peer credentials.
-//! Clients that never bind would then act as the proxy's own account.
+//! 389 DS and Active Directory log the proxy in by its client certificate. On a unix socket, the peer credentials have
+//! the same effect. Clients that never bind would then act as the proxy's own account.
 
 use std::time::Duration;
 
@@ -16,19 +16,19 @@ use crate::codec::{build, code, extended, oid, result};
 const REMEDY: &str = "remove tls.certificateFile from this upstream, or disable this automatic login in the directory \
                       (389 DS: set nsslapd-force-sasl-external to off)";
 
-/// The reason why clients may not use a target.
+/// The reason why clients may not use a directory server that logs the proxy in implicitly.
 #[derive(Debug, Error)]
 pub enum OwnIdentityError {
-    /// An anonymous bind does not end the login.
+    /// An anonymous bind does not end the proxy's implicit login.
     #[error("the directory treats every client as {name:?}, the account of the proxy's own certificate: {REMEDY}")]
     Stays {
         /// The account name that the directory reports for the proxy.
         name: String,
     },
-    /// The directory checks the connection and not the password.
+    /// The directory accepts any password, because it authenticates the connection instead.
     #[error("the directory accepts any password on a connection with the proxy's own certificate: {REMEDY}")]
     AnyPassword,
-    /// The test itself failed.
+    /// The requests that test for an implicit login failed.
     #[error(transparent)]
     Exchange(#[from] ExchangeError),
 }
@@ -45,7 +45,7 @@ impl OwnIdentityError {
     }
 }
 
-/// Says why clients without a login are refused at a target that does not answer "Who am I?".
+/// The message that explains why anonymous clients are rejected at a server that does not answer "Who am I?".
 pub const WHO_AM_I_UNANSWERED: &str = "the directory does not answer \"Who am I?\", so a client that has not logged in might act \
                             with the rights of the proxy's own certificate or socket";
 pub const WHO_AM_I_UNANSWERED_REMEDY: &str =
@@ -58,7 +58,7 @@ pub enum FirstUse {
     Anonymous,
     /// A simple bind. Whether it succeeds or not, the connection is made anonymous before it serves a client without a login.
     Bind,
-    /// A health check, whose answers no client gets.
+    /// A health check. No client receives its answers.
     Check,
 }
 
@@ -72,11 +72,12 @@ pub enum Ending {
 /// Ends the implicit login of a new connection. The first connection to an address verifies that the login has ended,
 /// and so does each further anonymous connection until the directory has answered "Who am I?".
 ///
-/// After that verification, the other connections keep the login and stay [`super::bound_as::BoundAs::Somebody`]. A
-/// directory may count every bind against a quota: Google's allows four a second.
+/// After that verification, connections for binds and health checks keep the implicit login and stay
+/// [`super::bound_as::BoundAs::Somebody`]. This saves a bind, which a directory may count against a quota: Google's
+/// allows four a second.
 ///
 /// # Errors
-/// Clients may not use the target.
+/// An error means that clients may not use this server.
 pub async fn end(
     connection: &mut UpstreamConnection,
     first_use: FirstUse,
@@ -89,8 +90,8 @@ pub async fn end(
     let proved = target.own_identity.at(connection.address.socket);
     let is_due = match (first_use, proved) {
         (FirstUse::Anonymous, _) | (_, None) => true,
-        // Health checks ask again. A directory that was only too busy for "Who am I?" must not stay closed to clients
-        // without a login.
+        // Health checks repeat an unanswered "Who am I?". Otherwise, a directory that was merely too busy to answer it
+        // would stay unavailable to anonymous clients.
         (FirstUse::Check, Some(true)) => who_am_i(connection, limit).await?.is_some(),
         (FirstUse::Check, Some(false)) | (FirstUse::Bind, Some(_)) => false,
     };

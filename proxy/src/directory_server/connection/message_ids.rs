@@ -61,7 +61,7 @@ pub(super) fn put_renumbered(out: &mut Vec<u8>, request: &[u8], id: u32) {
     }
 }
 
-/// Gives a whole answer the client's message ID, as the directory would have written it.
+/// Restores the client's message ID in a complete response, encoded as the directory would have encoded it.
 pub(super) fn restore(answer: &mut Vec<u8>, peek: &mut Peek, id: u32) {
     let rest = peek.total - peek.op_offset;
     // The usual answer is rewritten in place. A success under the proxy's ID begins `30 0F 02 04 20 00 00 00`, and the

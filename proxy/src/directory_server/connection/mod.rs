@@ -37,7 +37,8 @@ use crate::net::stream::Transport;
 /// Size limit of an answer that is read whole (to a bind or an extended operation). Search entries are streamed and
 /// have no limit here.
 pub const MAX_WHOLE_ANSWER_BYTES: usize = 1 << 20;
-/// The message ID with which the proxy builds its own requests. The connection sends each under a new one.
+/// The placeholder message ID with which the proxy builds its own requests. The connection replaces it with a new ID
+/// when it sends one.
 const OWN_MESSAGE_ID: u32 = message_ids::FIRST_OWN_ID;
 /// The minimum size of a read. It is small because the buffer is zeroed before each read and wiped after it, and most
 /// answers are short.
@@ -51,7 +52,7 @@ pub const PROBE_AFTER_IDLE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ServerState {
     None,
-    /// Requests were sent, and their session has not declared whether they left any state.
+    /// Requests were sent, and their session has not yet reported whether they left any state at the directory.
     Unchecked,
     /// A sort, a virtual list view, a transaction, an unfinished paged search, or something that the proxy does not
     /// know.
@@ -85,7 +86,7 @@ pub struct UpstreamConnection {
     pub(crate) target: Arc<Target>,
     pub(crate) address: Arc<Address>,
     pub(crate) opened: ProcessTick,
-    /// `None` until the TLS handshake has finished.
+    /// The address and certificates that this connection uses. `None` until the TLS handshake has finished.
     pub(crate) route: Option<Arc<Route>>,
     /// Bytes that were received but not passed on yet: at most the start of a message.
     pub(crate) unread: Vec<u8>,
@@ -104,7 +105,8 @@ pub struct UpstreamConnection {
     clock: Clock,
     last_answer: ProcessTick,
     state: PoolState,
-    /// True if sharing has made the connection unnecessary, and no session has needed it since.
+    /// True if the connection became unnecessary when sessions began to share connections, and no session has needed it
+    /// since.
     pub(crate) is_surplus: bool,
     /// True if the connection serves one client and is then closed.
     pub(crate) is_dedicated: bool,
@@ -172,7 +174,7 @@ impl UpstreamConnection {
             && self.loops_found == self.target.state.loop_guard.loops_found()
     }
 
-    /// Returns whether a new connection to the same server would lead to a better address.
+    /// Returns whether a new connection to the same server would go to a healthier one of its addresses.
     pub(crate) fn has_better_address(&self) -> bool {
         let addresses = &self.target.state.addresses;
         !self.address.is_healthy()
@@ -180,7 +182,8 @@ impl UpstreamConnection {
                 || (self.address.lacks_entries() && !addresses.complete(self.clock.now()).is_empty()))
     }
 
-    /// Returns whether the connection must not be checked out, because of what is known about its address.
+    /// Returns whether the pool must not hand out the connection, because its server has a better address or TLS to its
+    /// address now fails.
     fn has_bad_address(&self) -> bool {
         self.has_better_address() || (!self.address.is_healthy() && self.address.health().is_untrusted())
     }
@@ -200,7 +203,7 @@ impl UpstreamConnection {
         self.bound_as = BoundAs::Unknown;
     }
 
-    /// Moves the connection to another state in the metrics.
+    /// Changes the pool state (idle, busy, or shared) under which the metrics count this connection.
     pub(crate) fn count_as(&mut self, state: PoolState) {
         self.target.metrics.connections(self.state).dec();
         self.target.metrics.connections(state).inc();
@@ -229,7 +232,8 @@ impl UpstreamConnection {
         rest >= PROBE_AFTER_IDLE && !self.address.safe_idle_time.lock().covers(rest, now)
     }
 
-    /// Returns whether an account can be read without a login. `service_account` is `None` if accounts are read anonymously.
+    /// Returns whether the connection already has the identity for reading account state, so that no bind is needed
+    /// first. `service_account` is `None` if accounts are read anonymously.
     pub(crate) fn can_read(&self, service_account: Option<ServiceAccountId>) -> bool {
         self.bound_as == service_account.map_or(BoundAs::Anonymous, BoundAs::ServiceAccount)
     }
@@ -248,7 +252,7 @@ impl UpstreamConnection {
         received
     }
 
-    /// Reads the rootDSE without any attribute, and returns the result code if it is readable.
+    /// Reads the rootDSE without any attribute, and returns the result code if it can be parsed.
     pub(crate) async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
         let code = self.search(&probe::root_search(OWN_MESSAGE_ID), limit, |_| {}).await?;
         if code != Some(code::SUCCESS) {
@@ -264,11 +268,11 @@ impl UpstreamConnection {
         Ok(is_found)
     }
 
-    /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it is readable. The answer
-    /// is read to its end, because whatever stayed on the connection would reach the client that gets it next.
+    /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it can be parsed. The
+    /// answer is read to its end, because whatever stayed on the connection would reach the client that gets it next.
     ///
     /// # Errors
-    /// The connection is never reused.
+    /// After an error, the connection is never reused.
     pub(crate) async fn search(
         &mut self,
         request: &[u8],
@@ -287,7 +291,7 @@ impl UpstreamConnection {
         mut on_entry: impl FnMut(&[u8]),
     ) -> Result<(Vec<u8>, Peek), ExchangeError> {
         if let Some(probe_limit) = self.probe_with_next_search.take() {
-            // Boxed, because this rare step would enlarge the state of every search.
+            // Boxed, because this rare step would enlarge the future of every search.
             let answered = Box::pin(self.search_with_probe(request, probe_limit, limit, on_entry)).await;
             return answered.inspect_err(|_| self.taint());
         }
@@ -344,7 +348,7 @@ impl UpstreamConnection {
     /// Messages with other IDs are late answers to abandoned operations and are dropped.
     ///
     /// # Errors
-    /// The directory may have carried out the request all the same.
+    /// After an error, the directory may still have carried out the request.
     pub async fn exchange(&mut self, request: &[u8], limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
         let message_id = self.message_ids.next_own();
         self.answer_to(renumbered(request, message_id), message_id, limit).await
@@ -372,7 +376,7 @@ impl UpstreamConnection {
     /// Only this method can make a connection anonymous.
     ///
     /// # Errors
-    /// The directory may have counted the bind. The connection is never reused.
+    /// After an error, the directory may still have counted the bind, and the connection is never reused.
     pub async fn bind_with(
         &mut self,
         bind: &Bind,
@@ -437,7 +441,8 @@ impl UpstreamConnection {
         let exchange = async {
             self.transport.write_all(&request).await?;
             self.transport.flush().await?;
-            // This saves an allocation. The read zeroes the buffer first, and so overwrites a password.
+            // Reuse the request's buffer for the response, which saves an allocation. The read zeroes the buffer first,
+            // which overwrites any password in it.
             if let Cow::Owned(mut buffer) = request
                 && buffer.capacity() == MIN_READ_BYTES
                 && self.unread.is_empty()
@@ -482,7 +487,7 @@ fn octets_of(bind: &Bind, message_id: u32, policy: PolicyControl) -> Cow<'_, [u8
     if message_id == bind.message_id() { Cow::Borrowed(bytes) } else { renumbered(bytes, message_id) }
 }
 
-/// Returns the request in a buffer that can take the answer afterwards.
+/// Returns the request with a new message ID, in a buffer that can be reused for the response.
 fn renumbered(request: &[u8], message_id: u32) -> Cow<'static, [u8]> {
     let mut buffer = Vec::with_capacity(MIN_READ_BYTES);
     message_ids::put_renumbered(&mut buffer, request, message_id);

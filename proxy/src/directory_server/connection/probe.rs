@@ -1,5 +1,5 @@
-//! Finds out whether a connection still leads to the directory, by a read of the rootDSE. Any result proves that, but
-//! after a refusal the server may close the connection.
+//! Probes whether a connection still leads to the directory, by reading the rootDSE. Any result code proves that it
+//! does, but a server that rejects the read may then close the connection.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -14,7 +14,8 @@ use crate::directory_server::target::distance::SafeIdleTime;
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl UpstreamConnection {
-    /// Afterwards, the connection may be used only if it [is clean](Self::is_clean).
+    /// Reads the rootDSE to test the connection. Afterwards, the connection may be used only if it [is
+    /// clean](Self::is_clean).
     pub(crate) async fn probe(&mut self, limit: Duration) -> Result<(), ExchangeError> {
         let idle_time = self.idle_for(self.clock.now());
         let probed = self.read_root(limit).await.map(drop);
@@ -29,7 +30,7 @@ impl UpstreamConnection {
         if !self.is_clean() || self.address.after_refusal.keeps_open() {
             return;
         }
-        // Boxed, because this rare step would enlarge the state of every login.
+        // Boxed, because this rare step would enlarge the future of every login.
         match Box::pin(self.search(&root_search(OWN_MESSAGE_ID), limit.min(PROBE_TIMEOUT), |_| {})).await {
             Ok(_) => self.address.after_refusal.note(Behavior::KeepsOpen),
             Err(ExchangeError::Lost(_) | ExchangeError::Disconnected) => {

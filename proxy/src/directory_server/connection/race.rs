@@ -8,15 +8,15 @@ use futures_util::stream::FuturesUnordered;
 
 use crate::directory_server::target::addresses::Address;
 
-/// The time limit is divided among at most this many addresses, as a head start for each. With dozens of addresses,
-/// each share would be too short for a distant server.
+/// Each address gets a share of the time limit as a head start before the next one is tried. The limit is divided into
+/// at most this many shares, because with dozens of addresses each share would be too short for a distant server.
 const MAX_HEAD_STARTS: usize = 4;
 
 /// Returns the first success of `attempt`, or all errors in the order of the addresses. The next address is tried when one
 /// has failed or had its part of `limit`; the earlier attempts go on meanwhile.
 ///
-/// `addresses` are in order. Degraded addresses are skipped if there is a healthy one. If the healthy address fails,
-/// the client is better served by the next server than by an empty replica behind this server's name.
+/// `addresses` are sorted best first. Degraded addresses are skipped if there is a healthy one. If the healthy address
+/// fails, the client is better served by the next server than by an empty replica behind this server's name.
 pub async fn first_success<T, E, Attempt: Future<Output = Result<T, E>>>(
     mut addresses: Vec<Arc<Address>>,
     limit: Duration,

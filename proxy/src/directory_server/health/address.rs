@@ -19,7 +19,7 @@ use crate::config::HealthCheck;
 /// Something that a health check, a pool or a session has seen.
 #[derive(Debug)]
 pub enum Observation<'a> {
-    /// A new connection has answered a read of the rootDSE.
+    /// The server has answered a read of the rootDSE on a new connection.
     Answered,
     /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
     Failed { failure: Failure, policy: &'a HealthCheck, now: ProcessTick },
@@ -29,31 +29,31 @@ pub enum Observation<'a> {
     PassedTest { now: ProcessTick },
     /// A health check has succeeded.
     Checked { view: View, began: ProcessTick },
-    /// What the other addresses of all servers show now.
+    /// The results of the health checks at the other addresses of all servers, for comparison.
     Others { views: &'a [&'a ComparedViews], policy: &'a HealthCheck, now: ProcessTick },
     /// A client binds with this name, at any server.
     Requested { name: &'a [u8], now: ProcessTick },
-    /// `login` is the client's name if its bind has succeeded with a password.
+    /// The server has answered a client's bind. `login` is the client's name if the bind has succeeded with a password.
     BindAnswered { login: Option<&'a [u8]> },
     /// A client's bind has got no answer within `limit`.
     BindTimedOut { login: LoginHash, limit: Duration, policy: &'a HealthCheck, now: ProcessTick },
     /// A known-good password is rejected. `is_suspect` is true if the negative cache has seen this server reject
     /// known-good passwords for many names.
     RefusedGoodPassword { login: LoginHash, is_suspect: bool, now: ProcessTick },
-    /// Another address has accepted this login, or has failed it too.
+    /// A login that failed at this address was tried at another address, which has accepted it or failed it too.
     LoginElsewhere { login: LoginHash, is_accepted: bool, now: ProcessTick },
     /// A domain controller has found no logon server for this login.
     NoLogonServer { login: LoginHash, now: ProcessTick },
-    /// The server has refused a password without showing that it has the account. If it turns out to be empty, the
-    /// password may have been right.
+    /// The server has rejected a password without showing that it has the account. If the server turns out to be an
+    /// empty replica, the password may have been correct.
     ProvisionalFailure(ProvisionalFailure),
     /// A request other than a bind has failed in a way that a degraded server could explain, such as `noSuchObject`.
     RequestFailed,
     /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], or a test search has found an entry.
     ShowedEntry,
-    /// Another search has succeeded, although the address is not healthy.
+    /// A client's search has succeeded, although the address is not healthy.
     SearchSucceeded { now: ProcessTick },
-    /// A request other than a bind has met a fault of the server, or has waited too long.
+    /// A request other than a bind has failed with a server error, or has waited too long.
     SearchFailed { now: ProcessTick },
 }
 
@@ -70,14 +70,15 @@ pub struct AddressHealth {
     last_failed_search: Option<ProcessTick>,
     /// The degradation that the health checks show, as opposed to one that clients' logins show.
     pub(super) check_diagnosis: Option<Diagnosis>,
-    /// A fault that two checks have met when reading a base entry. It affects connected clients, even if the diagnosis
-    /// is that entries are missing.
+    /// The error or timeout that the last two health checks have met when reading a base entry. It affects connected
+    /// clients, even if the diagnosis is that entries are missing.
     pub(super) read_fault: Option<Degradation>,
     /// True from the first check that makes the server look empty, before a second check has confirmed that.
     looks_empty: bool,
     /// When the server last showed no sign of missing entries.
     last_complete: ProcessTick,
-    /// True if this server lacks the `contextCSN` that a stalled server has.
+    /// True if another server has shown a `contextCSN` that this server lacks, so this one may not be fully replicated
+    /// yet.
     may_be_partial_copy: bool,
     failing_suffixes: FailingSuffixes,
     proof: Proof,
@@ -166,7 +167,8 @@ impl AddressHealth {
         self.outage.map(|outage| outage.since)
     }
 
-    /// Returns the time of the oldest [`Observation::Unanswered`], if connections time out.
+    /// Returns the time of the oldest [`Observation::Unanswered`], or `None` unless connections to the address are
+    /// timing out.
     pub fn unanswered_since(&self) -> Option<ProcessTick> {
         self.outage.filter(|outage| outage.last == Failure::Timeout).map(|outage| outage.unanswered_since)
     }
@@ -199,8 +201,8 @@ impl AddressHealth {
         self.check_diagnosis.clone().or_else(|| self.failed_logins.degradation().map(Diagnosis::from))
     }
 
-    /// Returns a failing suffix that makes the server degraded while clients use it, as reported by
-    /// [`Observation::Requested`].
+    /// Returns the diagnosis of a suffix that fails here while other suffixes work. It makes the server degraded only
+    /// while clients bind below it, as reported by [`Observation::Requested`].
     pub fn failing_suffix(&self) -> Option<&Diagnosis> {
         self.failing_suffixes.first()
     }
@@ -216,16 +218,17 @@ impl AddressHealth {
         self.failed_logins.needs_redispatch(login)
     }
 
-    /// Returns what the server shows at this moment.
+    /// Returns what the latest health check has seen, or `None` during an outage.
     pub fn view(&self) -> Option<&View> {
         self.last_checks.as_ref().filter(|_| self.outage.is_none()).map(|last_checks| &last_checks.latest.seen)
     }
 
-    /// Returns what the server has shown, unless it refuses connections.
+    /// Returns this server's health check results for comparison with other servers, or `None` if it refuses
+    /// connections.
     ///
-    /// An empty replica is recognized only by comparison with a server that has the entries. If the view of a primary
-    /// that does not respond were dropped, the replica would count as healthy just when it is the only one to answer,
-    /// and would reject every correct password.
+    /// An empty replica is recognized only by comparison with a server that has the entries. If the last results of a
+    /// primary that does not respond were dropped, the replica would count as healthy just when it is the only one to
+    /// answer, and would reject every correct password.
     pub fn views_for_comparison(&self, last_heard: ProcessTick, now: ProcessTick) -> Option<ComparedViews> {
         let check = &self.last_checks.as_ref().filter(|_| !self.is_refusing())?.latest;
         let latest = (!self.is_long_silent(last_heard, now)).then(|| check.seen.clone());
@@ -247,14 +250,14 @@ impl AddressHealth {
         self.has_worked && !self.lacks_entries() && !self.is_refusing() && !self.is_long_silent(last_heard, now)
     }
 
-    /// Returns true if the checks have shown a fault, and no client has logged in, for longer than a server could
-    /// merely be pausing.
+    /// Returns true if the health checks show a problem, and no client has logged in for longer than a temporary pause
+    /// of the server could explain.
     pub fn is_long_degraded(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.is_some() && now.since(self.last_worked) >= MAX_SERVER_PAUSE
     }
 
-    /// Returns true if neither a check nor a client has been able to read an entry for longer than a server could
-    /// merely be pausing.
+    /// Returns true if neither a check nor a client has been able to read an entry for longer than a temporary pause of
+    /// the server could explain.
     pub fn has_lost_database(&self, now: ProcessTick) -> bool {
         self.check_diagnosis.as_ref().is_some_and(|it| it.base.is_some() && !it.degradation.lacks_entries())
             && self.is_long_degraded(now)
@@ -272,7 +275,8 @@ impl AddressHealth {
         self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))
     }
 
-    /// Returns true if the server responds, and lacks only its `contextCSN`.
+    /// Returns true if the server responds and is degraded only because it lacks a `contextCSN`, so it may still have
+    /// all entries.
     pub fn may_be_complete(&self) -> bool {
         self.degradation_by_checks() == Some(Degradation::Incomplete) && self.may_have_users()
     }
@@ -287,29 +291,31 @@ impl AddressHealth {
         self.answered_view().is_some_and(|view| view.is_base(name))
     }
 
-    /// Returns true if the trial binds of two checks have ended in an error, and no other server has done better. The
-    /// error is then this directory's usual answer to an unknown name, and repeating the bind at every check would show
-    /// nothing new.
+    /// Returns true if the test binds of the last two health checks, which use an invented name, have ended in an
+    /// error, and no other server has done better. The error is then this directory's usual answer to an unknown name,
+    /// and repeating the bind at every check would show nothing new.
     pub fn errs_like_the_others(&self) -> bool {
         self.last_checks.as_ref().is_some_and(|it| it.both(View::errs_at_binds)) && self.check_diagnosis.is_none()
     }
 
-    /// Returns true if [`Observation::BindAnswered`] would change something. Otherwise a login need not take the lock.
+    /// Returns true if [`Observation::BindAnswered`] would change something. Otherwise a login need not lock the mutex
+    /// around this health state.
     pub fn awaits_binds(&self) -> bool {
         self.failed_logins.has_timeouts() || self.check_diagnosis.is_some() || self.awaits_proof()
     }
 
     /// Returns true if successful logins should be counted as [`Proof`] that the server has its entries.
     ///
-    /// Logins also count at a server that shows no base at all, even while no other server shows more. Otherwise a
-    /// primary that has served logins for weeks would be considered empty on the day when a replica with looser access
-    /// rules is added.
+    /// Logins also count at a server that shows the health check no base entry at all, even while no other server shows
+    /// one either. Otherwise a primary that has served logins for weeks would be considered empty on the day when a
+    /// replica with looser access rules is added.
     fn awaits_proof(&self) -> bool {
         self.proof != Proof::HasEntries
             && (self.looks_empty || self.answered_view().is_some_and(View::hides_everything))
     }
 
-    /// Returns the last answered view, even if the server is down now.
+    /// Returns the last answer that the server gave to each request of the health check, even if the server is down
+    /// now.
     pub fn answered_view(&self) -> Option<&View> {
         self.last_checks.as_ref().map(|last_checks| &last_checks.latest.answered)
     }
@@ -348,12 +354,14 @@ impl AddressHealth {
         }
         let has_lost = before.is_some_and(|before| before.has_more_than(view));
         let may_lack_accounts = view.may_be_incomplete() && self.proof != Proof::HasEntries;
-        // If entries have only just gone, the server still had them when it refused the earlier passwords.
+        // If entries have only just disappeared, the server still had them when it rejected the earlier passwords, so
+        // those failures stay cached.
         self.withdrawal.checked(has_lost || !may_lack_accounts);
         self.last_checks = Some(checks);
     }
 
-    /// Compares the last two views with those of the `others`, and decides whether the server is degraded.
+    /// Compares the results of the last two health checks with those of the `others`, and decides whether the server is
+    /// degraded.
     ///
     /// It takes two checks in a row with a symptom. Otherwise a single `busy` from a primary under load would send all
     /// new clients to the standby. One check without a symptom makes the server healthy again.
@@ -364,8 +372,8 @@ impl AddressHealth {
         if !has_lacked_entries {
             self.last_complete = now;
         }
-        // A server that had long been unresponsive before these entries disappeared is no basis for comparison, because
-        // it cannot reflect a later change of the access rules.
+        // Do not compare with another server that had long been unresponsive before this server's entries disappeared.
+        // Its old results cannot reflect a later change of the access rules.
         let is_witness =
             |it: &&ComparedViews| it.latest.is_some() || self.last_complete.since(it.checked) < MAX_SERVER_PAUSE;
         let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
@@ -402,8 +410,9 @@ impl AddressHealth {
         if let Some(checked) = self.last_checked().filter(|_| login.is_some()) {
             self.last_worked = checked;
         }
-        // If the last check got no answer, the server may have been populated since it reported its entries as missing.
-        // It would then be mistaken for a server that hides them, and would keep its clients if it is emptied again.
+        // A login shows that entries are merely hidden only if the latest health check reported them as missing. If
+        // that check got no answer, the server may have been populated since. It would then be mistaken for a server
+        // that hides its entries, and would keep its clients if it is emptied again.
         let has_just_denied = self.last_checks.as_ref().is_some_and(|it| it.latest.seen.denies_something());
         if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| has_just_denied && self.awaits_proof()) {
             self.proof = self.proof.after_login(name, view);
@@ -413,8 +422,8 @@ impl AddressHealth {
     fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
         self.failed_logins.accepted_elsewhere(login, now);
         // A server that hides its entries from the check looks the same after it was rebuilt without them. The only
-        // sign is that it refuses a password which another server accepts. If the old proof stood, the empty server
-        // would get clients again after a minute.
+        // sign is that it rejects a password which another server accepts. If earlier logins still counted as evidence
+        // that it has its entries, the empty server would get clients again after a minute.
         if self.failed_logins.degradation() == Some(Degradation::RefusesGoodPasswords) {
             self.proof = Proof::None;
         }
@@ -438,8 +447,8 @@ impl AddressHealth {
         may_work && self.answered_view().is_some_and(|view| !view.is_certainly_empty())
     }
 
-    /// Returns the entries of which a client that has logged in as `name` must be able to read one, to show that the
-    /// server is not empty.
+    /// Returns the entries with which a client that has logged in as `name` can show that the server is not empty.
+    /// Reading any one of them is enough.
     ///
     /// Usually these are the base entries that the server reports as missing. If it rejects the service account, it is
     /// the client's own entry instead: a new 389 DS shows its base entry to its administrator, although it has no
@@ -458,7 +467,7 @@ impl AddressHealth {
 
     fn showed_entry(&mut self) {
         self.proof = Proof::HasEntries;
-        // A copy without a `contextCSN` is skipped again as soon as another server shows one.
+        // A replica without a `contextCSN` is marked as degraded again as soon as another server shows one.
         self.check_diagnosis
             .take_if(|diagnosis| matches!(diagnosis.degradation, Degradation::Empty | Degradation::Incomplete));
     }
@@ -470,9 +479,9 @@ impl AddressHealth {
         if !self.lacks_entries() {
             return self.withdrawal.take_due();
         }
-        // While no server is healthy, the empty one may still get the binds. If a failure were withdrawn now, that
-        // server would reject the password again, and each repeated failure is cached for longer. So wait until another
-        // server can take the bind.
+        // While no server is healthy, the empty one may still get the binds. If a failure were removed from the
+        // negative cache now, that server would reject the password again, and each repeated failure is cached for
+        // longer. So wait until another server can take the bind.
         if !is_any_healthy {
             return None;
         }

@@ -7,7 +7,7 @@ use super::degradation::Degradation;
 use super::outage::time_until_down;
 use crate::config::HealthCheck;
 
-/// What a session does about its connection.
+/// Whether a session keeps, releases, or drops its connection to a server that is down or degraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Advice {
     Stay,
@@ -68,8 +68,8 @@ impl AddressHealth {
             // it stays until one of its requests fails. A newer connection may lead to an empty database, whose
             // searches find nothing.
             Degradation::Empty | Degradation::Incomplete if opened >= last_checks.changed_after => Advice::Leave,
-            // The connection is older than the change (see above), or the degradation affects only binds. Disconnecting
-            // a client that is already logged in would interrupt work that succeeds.
+            // The connection was opened before the server's entries disappeared, or the degradation affects only binds.
+            // Disconnecting a client that is already logged in would interrupt work that succeeds.
             Degradation::Empty
             | Degradation::Incomplete
             | Degradation::BindsFail(_)

@@ -6,8 +6,8 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::config::HealthCheck;
 
-/// If nothing else would notice in time that a server is back, one client per interval may try it. Then only that
-/// client waits for a server that is still down, instead of all clients.
+/// While a server is down, one client per interval may try it, if nothing else would notice in time that it is back.
+/// Then only that client waits for a server that is still down, instead of all clients.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub enum Transition {
 }
 
 impl Default for Availability {
-    /// Up until shown otherwise, so that the first clients after a start are not refused.
+    /// A server counts as up until shown otherwise, so that the first clients after a start are not rejected.
     fn default() -> Self {
         Self { up: true, successes: 0, failures: 0, last_probe: None, leads_back: false }
     }
@@ -94,7 +94,7 @@ impl Availability {
     }
 
     /// Returns whether a client may try this upstream although it is down: one per `PROBE_INTERVAL`, and none while it
-    /// leads back.
+    /// leads back to this proxy.
     pub fn may_probe(&mut self, now: ProcessTick) -> bool {
         if self.leads_back {
             return false;
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_harmful_server_is_down_after_one_result() {
+    fn a_server_that_would_harm_clients_is_marked_down_at_once_without_waiting_for_the_threshold() {
         let policy = HealthCheck::default();
         let mut health = Availability::default();
         assert_eq!(health.record(ProbeResult::Harmful, &policy), Some(Transition::Down));

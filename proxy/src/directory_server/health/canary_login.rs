@@ -5,7 +5,7 @@
 //! login can tell them apart, but a server that is skipped gets none, and a healthy primary would stay out of use for
 //! ever. Sending it an arbitrary user's login now and then would reject a correct password whenever it really is empty.
 //! So the canary login is risked only for a client that cannot work anyway, because the standby has rejected its write,
-//! or because logins have failed at all other servers for longer than a server could merely be pausing.
+//! or because logins have failed at all other servers for longer than a temporary pause of a server could explain.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,8 +15,9 @@ use bindproxy_core::time::ProcessTick;
 use super::failed_logins::LoginHash;
 use crate::directory_server::affinity::NameHash;
 
-/// The backoff after a failed canary login, which doubles with each failure. At a server that is really empty, each
-/// canary fails a login that the standby would have accepted.
+/// The backoff after a failed canary login (a client's login sent to test a primary that looks empty). It doubles with
+/// each failure, because at a server that is really empty, each test fails a login that the standby would have
+/// accepted.
 const FIRST_BACKOFF: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Duration = Duration::from_secs(3_600);
 const MAX_WRITERS: usize = 16;
@@ -24,11 +25,11 @@ const MAX_REJECTED: usize = 1_024;
 
 #[derive(Clone, Debug, Default)]
 pub struct CanaryLogins {
-    /// The names whose next login is a canary.
+    /// The names whose next login is sent to the primary that looks empty, to test it.
     writers: Vec<NameHash>,
-    /// When the last canary login failed, and how long the next one has to wait.
+    /// When a login that tested this server (a canary login) last failed, and how long the next one has to wait.
     last_failure: Option<(ProcessTick, Duration)>,
-    /// When any test of the server has last failed.
+    /// When a test of whether the server has its entries last failed.
     last_failed_test: Option<ProcessTick>,
     /// Logins that the server has rejected, which are not used to test it again. They are listed here because the
     /// negative cache does not keep every rejection.
@@ -36,8 +37,8 @@ pub struct CanaryLogins {
 }
 
 impl CanaryLogins {
-    /// Chooses a client whose write a standby has rejected as a canary. Returns false while the last failed canary
-    /// login is too recent.
+    /// Chooses a client whose write a standby has rejected, so that its next login tests the primary that looks empty.
+    /// Returns false while the last failure of such a test is too recent.
     pub fn choose(&mut self, writer: NameHash, now: ProcessTick) -> bool {
         let is_due = self.is_due(now);
         if is_due && !self.writers.contains(&writer) {
@@ -47,8 +48,9 @@ impl CanaryLogins {
         is_due
     }
 
-    /// Returns true if this login is a canary. The other writers stay chosen until the server has answered: they were
-    /// disconnected together, and if they come back together, they must not end up at the standby again.
+    /// Returns true if this client's login was chosen to test the primary that looks empty. The other chosen clients
+    /// stay chosen until the server has answered: they were disconnected together, and if they come back together, they
+    /// must not end up at the standby again.
     pub fn begin(&mut self, writer: NameHash) -> bool {
         self.writers.extract_if(.., |chosen| *chosen == writer).count() > 0
     }
@@ -62,8 +64,8 @@ impl CanaryLogins {
         self.rejected.push_front(login);
     }
 
-    /// Notes that the server has answered a canary login, and still looks empty. Canary logins that fail together count
-    /// as one.
+    /// Notes that the server has answered a login that was sent to test it, and still looks empty. Test logins that
+    /// fail together count as one.
     pub fn fail(&mut self, now: ProcessTick) {
         self.writers.clear();
         self.note_failed_test(now);
@@ -77,8 +79,8 @@ impl CanaryLogins {
         self.last_failed_test = Some(now);
     }
 
-    /// The server with the lowest value is tested next. Otherwise, an incomplete standby would take all tests from a
-    /// complete one.
+    /// Returns when a test for this server's entries last failed. The server with the oldest failure is tested next.
+    /// Otherwise, an incomplete standby would get all tests, and a complete one none.
     pub fn last_failed_test(&self) -> Option<ProcessTick> {
         self.last_failed_test
     }
@@ -93,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rejected_writer_gets_one_canary_login_and_the_backoff_doubles_up_to_an_hour() {
+    fn a_client_whose_write_was_rejected_tests_the_primary_once_and_the_backoff_doubles_up_to_an_hour() {
         let (mut canaries, [writer, reader]) =
             (CanaryLogins::default(), [b"writer", b"reader"].map(|it| NameHash::of(it)));
         let mut minutes = Vec::new();
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn writers_remain_canaries_until_a_canary_login_has_failed() {
+    fn clients_chosen_to_test_an_empty_looking_primary_stay_chosen_until_one_test_login_fails() {
         let (mut canaries, now) = (CanaryLogins::default(), ProcessTick(0));
         let [first, second, third] = [b"1", b"2", b"3"].map(|it| NameHash::of(it));
         assert!([first, second, third].iter().all(|writer| canaries.choose(*writer, now)));

@@ -30,7 +30,7 @@ impl View {
         symptoms.find(|own| usual.iter().all(|it| it.diagnosis != own.diagnosis)).map(|symptom| symptom.diagnosis)
     }
 
-    /// Returns what is wrong with this server. `others` are the views of the other servers at this moment.
+    /// Returns what is wrong with this server. `others` are the current health check results of the other servers.
     /// `hides_entries` is true if logins have shown that this server has the entries that it reports as missing.
     ///
     /// Only answers to the same identity are compared. The service account sees more than an anonymous client, so a
@@ -59,8 +59,8 @@ impl View {
         symptoms
     }
 
-    /// Returns true if this server answers the trial bind properly, and so shows that the error of `beside` is not
-    /// usual.
+    /// Returns true if this server gives a normal answer to the health check's test bind. That shows that the error
+    /// which the server `beside` gives is not usual for this directory.
     ///
     /// This server must have no fewer entries than `beside`. An empty replica rejects the invented name with a plain
     /// 49, whatever the directory normally does, and would make the populated server look like the broken one.
@@ -138,7 +138,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_failing_base_degrades_a_server_if_it_works_elsewhere_or_no_base_works() {
+    fn a_failing_base_entry_degrades_a_server_if_another_server_can_read_it_or_no_base_entry_works() {
         let table: [(&[BaseAnswer], &[BaseAnswer], Option<Degradation>); 19] = [
             (&[Dropped], &[Entry], Some(Degradation::Disconnects)),
             (&[Dropped], &[Dropped], None),
@@ -166,7 +166,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_symptom_is_partial_if_another_suffix_works_unless_the_bases_are_configured() {
+    fn a_failing_suffix_is_only_a_partial_problem_if_another_works_unless_base_dns_are_configured() {
         let is_partial = |own: View, hides_entries| {
             let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], hides_entries);
             symptoms.iter().map(|symptom| symptom.is_partial).collect::<Vec<_>>()
@@ -179,7 +179,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_bind_error_counts_only_if_a_populated_server_checks_the_same_bind() {
+    fn a_test_bind_error_degrades_a_server_only_if_a_populated_server_answers_that_bind_normally() {
         let binding = |base, code: Option<u32>| View { bind_answer: code.map(BindAnswer::of), ..view(&[base]) };
         let others = [(Entry, Some(49)), (Entry, Some(53)), (Entry, None), (Missing, Some(49))];
         let found = others.map(|(base, code)| binding(Entry, Some(53)).degradation(&[&binding(base, code)]));
@@ -188,7 +188,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn only_the_answers_to_the_same_identity_are_compared() {
+    fn servers_are_compared_only_by_their_answers_to_the_same_bind_identity() {
         let reading =
             |answer| View { service_account: ServiceAccountView::LoggedIn(bases(&[answer])), ..view(&[Missing]) };
         let lacking = View { service_account: ServiceAccountView::Missing, ..view(&[Entry]) };
@@ -201,7 +201,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_view_has_more_entries_when_the_base_entry_or_its_context_csn_appears() {
+    fn a_health_check_detects_new_entries_when_the_base_entry_or_its_context_csn_appears() {
         let gains = |before, now| view(&[now]).has_more_than(&view(&[before]));
         let promoted = View { is_unsynchronized: true, ..View::default() };
         assert_eq!(promoted.degradation(&[]), Some(Degradation::NotSynchronized));

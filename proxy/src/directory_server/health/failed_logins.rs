@@ -20,20 +20,23 @@ use crate::codec::code;
 use crate::config::HealthCheck;
 
 const MAX_TRACKED_LOGINS: usize = 64;
-/// This many "no logon server" answers start redispatching. They need not be consecutive, because a controller that is
-/// cut off still accepts the passwords that it has cached.
+/// After this many "no logon server" answers, the failed logins go to another server when their clients repeat them.
+/// The answers need not be consecutive, because a controller that is cut off still accepts the passwords that it has
+/// cached.
 const MIN_UNCHECKED_LOGINS: u32 = 3;
 /// A failure is forgotten after this time unless many logins are failing. Alice's old password from this morning is no
 /// evidence about an outage at noon.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
-/// While many logins are failing, each is kept for this long. The proxy never repeats a bind itself, so the redispatch
-/// has to wait until the client tries again, which a mail program does only every few minutes.
+/// While many logins are failing, each failure is kept for this long. The proxy never repeats a bind itself, so it can
+/// try the login at another server only when the client tries again, which a mail program does only every few minutes.
 const REDISPATCH_LIFETIME: Duration = Duration::from_secs(600);
-/// How long an ejected server is skipped. A health check has no user's password, so it cannot see that the password
-/// backend works again. Without this limit the server would never get the login that shows it.
+/// How long a server is skipped (ejected) after it was found to be the cause of failed logins. A health check has no
+/// user's password, so it cannot see that the password backend works again. Without this limit the server would never
+/// get the login that shows it.
 const EJECTION_TIME: Duration = Duration::from_secs(60);
-/// For this long after the ejection, a single failed login ejects the server again, without a redispatch. Otherwise a
-/// lasting outage would fail everybody's logins once a minute, until some client happened to repeat one.
+/// For this long after a server's ejection has ended, a single failed login takes it out of use again, without first
+/// being tried at another server. Otherwise a lasting outage would fail everybody's logins once a minute, until some
+/// client happened to repeat one.
 const PROBATION_TIME: Duration = Duration::from_secs(30);
 
 /// The Win32 errors 1311 (no logon servers) and 1359 (internal error), as Active Directory and Samba write them.
@@ -55,7 +58,8 @@ pub(super) struct FailedLogins {
     logins: VecDeque<FailedLogin>,
     timeouts_in_a_row: u32,
     has_many_timeouts: bool,
-    /// The number of "no logon server" answers since the last time that no such failure was on record.
+    /// The number of "no logon server" answers. The count restarts when no failed login of that kind is on record any
+    /// more.
     unchecked_logins: u32,
     /// True while the server rejects the known-good passwords of many names, as counted by the negative cache.
     is_suspect: bool,
@@ -71,7 +75,8 @@ struct FailedLogin {
     at: ProcessTick,
 }
 
-/// The server was found to be at fault. It is skipped at first, and then on probation.
+/// The server was found to be the cause of failed logins. It is skipped at first, and then on probation: one more
+/// failed login takes it out of use again.
 #[derive(Clone, Copy, Debug)]
 struct Ejection {
     degradation: Degradation,
@@ -129,8 +134,9 @@ impl FailedLogins {
     }
 
     pub(super) fn failed_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
-        // Failures during the ejection are noted too. A phone with an old password fails at the standby then, and later
-        // at the primary, which is on probation. That must not eject the primary again.
+        // Failures are also noted while this server is being skipped. A phone with an old password then fails at the
+        // standby, and later at the primary, just after the primary has returned to use. That must not take the primary
+        // out of use again.
         if self.needs_redispatch(login) || self.degradation().is_some() {
             self.remember(FailedLogin { login, symptom: None, at: now });
         }
@@ -148,8 +154,9 @@ impl FailedLogins {
             .ejection
             .filter(|it| self.is_frequent(it.degradation) && now.since(it.at) < EJECTION_TIME + PROBATION_TIME)
             .map(|it| Ejection { is_on_probation: now.since(it.at) >= EJECTION_TIME, ..it });
-        // A degraded server is tried after those that are down. If the writable controller is behind the same broken
-        // link, everybody in the branch office would wait for it, although this one has most of their passwords cached.
+        // Stop skipping a domain controller that finds no logon server if no other server is healthy. A degraded server
+        // is tried after those that are down. If the writable controller is behind the same broken link, everybody in
+        // the branch office would wait for it, although this controller has most of their passwords cached.
         self.ejection.take_if(|it| it.degradation == Degradation::NoLogonServer && !is_any_healthy);
         let mut symptoms = self.logins.iter().filter_map(|it| it.symptom).chain(self.ejection.map(|it| it.degradation));
         if !symptoms.any(|symptom| symptom == Degradation::NoLogonServer) {
@@ -172,9 +179,9 @@ impl FailedLogins {
 
     fn eject(&mut self, degradation: Degradation, now: ProcessTick) {
         self.ejection = Some(Ejection { degradation, at: now, is_on_probation: false });
-        // Forget the logins that would be redispatched. After the ejection they must come to this server again.
-        // Otherwise the other server would accept them once more, and this one would be ejected without having been
-        // tried.
+        // Forget the failed logins that would be sent to another server. Once this server is back in use, they must
+        // come here again. Otherwise the other server would accept them once more, and this one would be taken out of
+        // use without having been tried.
         self.logins.retain(|it| it.symptom.is_none());
     }
 
@@ -219,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn old_passwords_are_redispatched_once_and_do_not_degrade_any_server() {
+    fn old_passwords_are_tried_once_at_another_server_and_do_not_degrade_any_server() {
         let mut failed = after_three_refusals();
         assert_eq!(LOGINS.map(|login| failed.needs_redispatch(login)), [true, true, true, false]);
         failed.accepted_elsewhere(LOGINS[3], second(10));
@@ -229,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_single_rejection_expires_after_a_minute_but_many_are_kept_for_redispatch() {
+    fn one_failed_login_is_forgotten_after_a_minute_but_many_are_kept_to_be_tried_at_another_server() {
         let mut failed = FailedLogins::default();
         failed.refused_good_password(LOGINS[0], false, second(0));
         failed.sweep(false, true, second(60));
@@ -239,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_accepted_by_another_server_degrades_the_first_server_for_a_minute() {
+    fn a_failed_login_that_another_server_accepts_degrades_the_first_server_for_a_minute() {
         let mut failed = after_three_refusals();
         failed.accepted_elsewhere(LOGINS[0], second(10));
         let degradation = [69, 70].map(|now| {
@@ -251,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn on_probation_one_failed_login_ejects_the_server_unless_it_fails_everywhere() {
+    fn one_failed_login_degrades_a_just_recovered_server_again_unless_the_login_fails_everywhere() {
         for (login, now, is_degraded) in [(LOGINS[1], 99, true), (LOGINS[1], 100, false), (LOGINS[3], 99, false)] {
             let mut failed = after_three_refusals();
             failed.accepted_elsewhere(LOGINS[0], second(10));
@@ -263,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_that_time_out_in_a_row_are_redispatched_until_the_server_answers_a_bind() {
+    fn logins_that_time_out_in_a_row_go_to_another_server_until_the_first_answers_a_bind() {
         let (mut failed, policy, limit) = (FailedLogins::default(), HealthCheck::default(), Duration::from_secs(10));
         let redispatched = [0, 1, 2].map(|number| {
             failed.timed_out(LOGINS[number], limit, &policy, second(0));
@@ -277,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_without_a_logon_server_is_degraded_only_while_a_healthy_one_succeeds() {
+    fn a_domain_controller_reporting_no_logon_server_is_degraded_only_while_another_server_is_healthy() {
         let mut failed = FailedLogins::default();
         let redispatched = [0, 0, 1].map(|number| {
             failed.answered();

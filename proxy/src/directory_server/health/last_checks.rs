@@ -1,7 +1,8 @@
 //! What the recent health checks have seen at one address.
 //!
-//! Faults are judged by the latest checks. Missing entries are judged by the *last answered view*, which keeps the last
-//! answer to each request, so that no timeout can make an empty replica look healthy.
+//! Errors and timeouts are judged by the latest checks. Missing entries are judged by the *last answered view*: the
+//! last answer that the server gave to each request of the check. That way, no timeout can make an empty replica look
+//! healthy.
 
 use bindproxy_core::time::ProcessTick;
 
@@ -23,19 +24,19 @@ pub(super) struct LastChecks {
 #[derive(Debug)]
 pub(super) struct Check {
     pub(super) seen: View,
-    /// The last answered view after this check.
+    /// The last answer that the server gave to each request, in this check or an earlier one.
     pub(super) answered: View,
     /// True if the anonymous answers have changed since the service account last got one, as they do after a rebuild.
     is_service_account_outdated: bool,
 }
 
-/// The views of one address that other addresses are compared with.
+/// The health check results of one address, with which other addresses are compared.
 #[derive(Debug)]
 pub struct ComparedViews {
-    /// `None` if its last check is too old.
+    /// What the latest check has seen, or `None` if that check is too old.
     pub latest: Option<View>,
     pub answered: View,
-    /// When its last successful check began.
+    /// When the last successful check of the address began.
     pub checked: ProcessTick,
 }
 
@@ -58,7 +59,7 @@ impl LastChecks {
         }
     }
 
-    /// Returns true if `holds` is true for the views of both of the last two checks.
+    /// Returns true if `holds` is true for the results of both of the last two checks.
     pub(super) fn both(&self, holds: fn(&View) -> bool) -> bool {
         holds(&self.latest.seen) && self.previous.as_ref().is_some_and(|previous| holds(&previous.seen))
     }
@@ -96,8 +97,9 @@ impl Check {
         symptoms
     }
 
-    /// Until the service account has tried this server, what it sees at the `others` counts too. Otherwise, an empty
-    /// replica that is down would become healthy when they stop showing their entries to anonymous clients.
+    /// Until the service account has read this server, also compare with what the service account sees at the `others`.
+    /// Otherwise, an empty replica that is down would become healthy when the other servers stop showing their entries
+    /// to anonymous clients.
     fn symptoms_beside_all_answers(&self, others: &[&ComparedViews], hides_entries: bool) -> Vec<Symptom> {
         let mut views: Vec<View> = others.iter().map(|other| other.answered.clone()).collect();
         if matches!(self.answered.service_account, ServiceAccountView::Unknown | ServiceAccountView::Unanswered) {

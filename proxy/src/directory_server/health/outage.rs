@@ -7,8 +7,8 @@ use bindproxy_core::time::ProcessTick;
 use crate::config::HealthCheck;
 
 /// A server that is silent for less than this may only have paused, as a virtual machine does for a snapshot, and
-/// clients wait for it as they would without the proxy. After that they no longer do. Otherwise, in a long outage,
-/// every login would hold a thread of its application until the timeout.
+/// clients wait for it as they would without the proxy. After this time, clients no longer wait for it. Otherwise, in a
+/// long outage, every login would hold a thread of its application until the timeout.
 pub const MAX_SERVER_PAUSE: Duration = Duration::from_secs(25);
 
 /// The way in which a connection or a check has failed.
@@ -67,10 +67,10 @@ impl Outage {
 
     /// Returns true if an open connection should be tested now.
     ///
-    /// A server at its limit of connections fails every check, but serves the clients that it has. Without the test
-    /// they would all be disconnected from a server that works for them. It is due every 5 s by default, so the first
-    /// result is there before [`Self::sends_clients_away`] decides. After a failure of TLS there is no test, because
-    /// clients should leave a server that is not trusted even if it answers.
+    /// A server at its limit of connections fails every check, but serves the clients that it has. Without a test of an
+    /// open connection, they would all be disconnected from a server that works for them. It is due every 5 s by
+    /// default, so the first result is there before [`Self::sends_clients_away`] decides. After a failure of TLS there
+    /// is no test, because clients should leave a server that is not trusted even if it answers.
     pub(super) fn begin_test(&mut self, policy: &HealthCheck, now: ProcessTick) -> bool {
         let is_due =
             self.last != Failure::Tls && now.since(self.last_test.unwrap_or(self.since)) >= time_until_down(policy) / 2;
@@ -87,8 +87,8 @@ impl Outage {
     /// Returns true if the clients with open connections should leave too: the server is down, has been failing for
     /// 10 s by default, and no open connection has passed a test in that time.
     ///
-    /// Being down is not enough. Three clients that connect at the same moment reach the threshold in the first seconds
-    /// of a pause, and every logged-in client would lose its connection for that.
+    /// Being down is not enough. Three clients that connect at the same moment reach the failure threshold in the first
+    /// seconds of a server's pause, and every logged-in client would lose its connection for that.
     pub(super) fn sends_clients_away(self, policy: &HealthCheck, now: ProcessTick) -> bool {
         let time_until_down = time_until_down(policy);
         self.is_down

@@ -1,4 +1,4 @@
-//! The proof that a server has the entries that it reports as missing to the health check.
+//! The evidence that a server has the entries that it reports as missing to the health check, and merely hides them.
 //!
 //! An empty slapd and one whose access rules hide its entries give the check the same answer. Without a way to tell
 //! them apart, a primary with stricter rules than its standby would be skipped for ever. Logins tell them apart: nobody
@@ -14,12 +14,13 @@ pub(super) enum Proof {
     None,
     /// One name has logged in. It may be the `rootdn`, for example of the script that fills the new server.
     OneLogin(NameHash),
-    /// Two names have logged in, or one has read an entry.
+    /// Two different names have logged in, or one client has read an entry, so the server is not empty.
     HasEntries,
 }
 
 impl Proof {
-    /// Returns the proof after a successful login at the server that shows `view`.
+    /// Returns the evidence that the server has its entries, updated for a successful login. `view` is what the health
+    /// check sees there.
     pub(super) fn after_login(self, name: &[u8], view: &View) -> Self {
         if is_below_other_suffix(name, view) {
             return self;
@@ -32,12 +33,12 @@ impl Proof {
         }
     }
 
-    /// Returns the proof after a check.
+    /// Returns the evidence that the server has its entries, updated for a health check.
     ///
-    /// The proof ends when the server no longer reports any entry as missing, so that it cannot mask a later loss of
-    /// the entries. It also ends when the server begins to reject the service account: that is what a rebuilt server
-    /// looks like, whatever it has hidden before. An unanswered read shows neither. If such a read ended the proof, one
-    /// busy moment would cause the primary to be skipped until the standby rejects a write.
+    /// The evidence is discarded when the server no longer reports any entry as missing, so that it cannot mask a later
+    /// loss of the entries. It is also discarded when the server begins to reject the service account: that is what a
+    /// rebuilt server looks like, whatever it has hidden before. An unanswered read shows neither. If such a read
+    /// discarded the evidence, one busy moment would cause the primary to be skipped until the standby rejects a write.
     pub(super) fn after_check(self, before: Option<&View>, view: &View) -> Self {
         let had_service_account = before.is_some_and(|before| before.service_account != ServiceAccountView::Missing);
         let has_lost_service_account = had_service_account && view.service_account == ServiceAccountView::Missing;
@@ -45,12 +46,12 @@ impl Proof {
         if has_lost_service_account || shows_everything { Self::None } else { self }
     }
 
-    /// Returns the proof after a restart.
+    /// Returns the evidence that the server has its entries, updated for a restart of the server.
     ///
-    /// The proof usually stays, because access rules outlast a restart. A primary that had to prove itself again would
-    /// be skipped after each restart, until the standby had rejected a client's write. The exception is a server that
-    /// rejects the service account. That rejection is the sign of a rebuilt server, so the checks could not notice if
-    /// this server came back empty.
+    /// The evidence usually stays valid, because access rules outlast a restart. A primary that had to prove itself
+    /// again would be skipped after each restart, until the standby had rejected a client's write. The exception is a
+    /// server that rejects the service account. That rejection is the sign of a rebuilt server, so the checks could not
+    /// notice if this server came back empty.
     pub(super) fn after_restart(self, last: Option<&View>) -> Self {
         if last.is_some_and(|view| view.service_account == ServiceAccountView::Missing) { Self::None } else { self }
     }
@@ -75,7 +76,7 @@ mod tests {
     use crate::codec::code;
 
     #[test]
-    fn the_proof_ends_when_the_base_is_shown_and_not_when_its_read_fails() {
+    fn evidence_that_entries_are_only_hidden_is_dropped_when_the_base_entry_appears_not_when_a_read_fails() {
         let view = |answer| View { anonymous: vec![("dc=corp".to_owned(), answer)], ..View::default() };
         let after = |answer| Proof::HasEntries.after_check(Some(&view(BaseAnswer::Missing)), &view(answer));
         for fault in

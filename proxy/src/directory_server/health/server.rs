@@ -48,7 +48,7 @@ pub struct Watches {
 pub struct ServerHealth {
     availability: Availability,
     has_served: bool,
-    /// Kept until the server comes up after it was down.
+    /// The last failed check or connection attempt. It is kept until the server comes up after it was down.
     last_fault: Option<Fault>,
     degradation: Option<Diagnosis>,
     watches: Watches,
@@ -134,7 +134,7 @@ impl ServerHealth {
         self.availability.has_recent_failure()
     }
 
-    /// Returns true if the last check came back to this proxy.
+    /// Returns true if the last health check arrived at this proxy itself, so the upstream's address is a loop.
     pub fn leads_back(&self) -> bool {
         self.availability.leads_back()
     }

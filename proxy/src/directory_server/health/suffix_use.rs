@@ -1,9 +1,10 @@
 //! Finds out whether clients use a suffix that fails at a server whose other suffixes work.
 //!
-//! Many servers list a database that nobody uses, such as the one that the package has set up. If that is empty at the
-//! primary and populated at the standby, the primary is still the right server for everybody, and skipping it would
-//! send all writes to the standby. So such a suffix makes a server degraded only while clients bind below it. A search
-//! is not enough, or a monitor that reads every suffix would keep the primary out of use.
+//! Many servers list a database that nobody uses, such as the default one that the server's installation package
+//! created. If that is empty at the primary and populated at the standby, the primary is still the right server for
+//! everybody, and skipping it would send all writes to the standby. So such a suffix makes a server degraded only while
+//! clients bind below it. A search is not enough, or a monitor that reads every suffix would keep the primary out of
+//! use.
 
 use std::time::Duration;
 

@@ -26,7 +26,7 @@ pub enum BaseAnswer {
     /// An internal error. Some healthy servers always give anonymous clients this answer, so it counts only if another
     /// server shows the entry.
     Errs(u32),
-    /// The server closed the connection. This too counts only if another server shows the entry.
+    /// The server closed the connection. This counts against the server only if another server shows the entry.
     Dropped,
     Unanswered(Duration),
     /// A refusal that says nothing about the entry.
@@ -38,13 +38,14 @@ pub enum BaseAnswer {
 pub enum BindAnswer {
     /// The server has checked the name and the password, whether it accepts them or not.
     Checked,
-    /// No working server gives this answer, so it counts without a comparison.
+    /// No working server gives this answer, so it counts against the server without a comparison with other servers.
     Fails(Degradation),
-    /// Some working servers give this answer for every unknown name, so it counts only if another server does not.
+    /// Some working servers give this answer for every unknown name, so it counts against the server only if another
+    /// server answers normally.
     Errs(Degradation),
 }
 
-/// The answers of one server to one identity, by base in lower case.
+/// The answers of one server to one identity's reads of the base entries, by base DN in lower case.
 pub type Bases = Vec<(String, BaseAnswer)>;
 
 /// What the server shows to the service account.
@@ -53,7 +54,7 @@ pub enum ServiceAccountView {
     /// There is no service account, or its password is rejected.
     #[default]
     Unknown,
-    /// The login got no answer, or could not be sent during this check.
+    /// The service account's login got no answer, or could not be sent during this check.
     Unanswered,
     /// The server rejects the service account, and may not have its entry.
     Missing,
@@ -70,7 +71,7 @@ pub struct View {
     pub has_configured_bases: bool,
     pub anonymous: Bases,
     pub service_account: ServiceAccountView,
-    /// What a bind of the proxy's own has shown, if there was one.
+    /// The answer to a bind that the proxy itself sent during the check, if there was one.
     pub bind_answer: Option<BindAnswer>,
 }
 
@@ -141,8 +142,8 @@ impl View {
         }
     }
 
-    /// Returns this view with the `earlier` answer in place of each request that has timed out or met a fault. Such a
-    /// request does not show that the entries have changed.
+    /// Returns these check results with the `earlier` answer in place of each request that has timed out or met a
+    /// server error. Such a request does not show that the entries have changed.
     pub(super) fn completed_by(&self, earlier: &Self) -> Self {
         let anonymous = completed(&self.anonymous, &earlier.anonymous);
         let service_account = match (&self.service_account, &earlier.service_account) {
@@ -237,8 +238,8 @@ fn completed(now: &Bases, before: &Bases) -> Bases {
     for (base, answer) in &mut bases {
         let Some(earlier) = answer_for(before, base).filter(|earlier| !earlier.is_fault()) else { continue };
         *answer = match *answer {
-            // An empty server had no `contextCSN`. Otherwise, a replica that is too busy with its first copy to respond
-            // would count as complete.
+            // A server that was empty at the earlier check still counts as having no `contextCSN`. Otherwise, a replica
+            // that is too busy with its initial replication to respond would count as complete.
             BaseAnswer::CsnUnanswered if earlier == BaseAnswer::Missing => BaseAnswer::Unsynchronized,
             BaseAnswer::CsnUnanswered if earlier.proves_entry() => earlier,
             fault if fault.is_fault() => earlier,

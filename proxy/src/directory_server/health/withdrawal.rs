@@ -1,4 +1,5 @@
-//! The failed binds that must be withdrawn if their server turns out to have answered without its entries.
+//! Tracks the failed binds that must be withdrawn from the negative cache if their server turns out to have been
+//! missing its entries when it rejected them.
 //!
 //! A replica that comes back empty may get clients for some seconds before the checks notice. It rejects Alice's
 //! correct password, and the negative cache stores that failure. Without the withdrawal, the proxy would keep rejecting
@@ -9,10 +10,10 @@ use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
     since_last_check: ProvisionalFailures,
-    /// The failures from before the last check. They are kept until a check shows that the server had its accounts
-    /// then.
+    /// The failed binds from before the last health check. They are tracked until a check shows that the server had its
+    /// accounts then.
     earlier: ProvisionalFailures,
-    /// To be withdrawn at the next sweep.
+    /// The failed binds that the next periodic sweep removes from the negative cache.
     due: Option<ProvisionalFailures>,
 }
 
@@ -34,8 +35,8 @@ impl Withdrawal {
         !self.since_last_check.is_empty() || !self.earlier.is_empty()
     }
 
-    /// Makes all provisional failures due. An empty list is reported too, because the caller then flushes the search
-    /// cache, which may hold the empty answers of this server.
+    /// Schedules all tracked failed binds for removal from the negative cache. An empty list is reported too, because
+    /// the caller then flushes the search cache, which may hold the empty answers of this server.
     pub(super) fn withdraw_all(&mut self) {
         self.earlier.append(std::mem::take(&mut self.since_last_check));
         self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));

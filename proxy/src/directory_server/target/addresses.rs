@@ -23,7 +23,8 @@ const LAST_HEARD_RESOLUTION_MILLISECONDS: u64 = 100;
 
 /// A request that is sent to a server after a long silence still gets this time for its answer.
 pub const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
-/// The time within which an open connection is tested at a server that accepts no new connections.
+/// The time within which an open connection is tested, to learn whether a server that accepts no new connections still
+/// serves its existing ones.
 const SIGN_OF_LIFE_TIME: Duration = Duration::from_secs(10);
 
 /// One address, as all workers see it.
@@ -32,12 +33,13 @@ pub struct Address {
     /// `None` is a unix socket.
     pub socket: Option<SocketAddr>,
     health: Mutex<AddressHealth>,
-    /// Copies of the health, so that a login needs no lock.
+    /// This and the following flags copy parts of the address's health state, so that a login can read them without
+    /// locking a mutex.
     is_healthy: AtomicBool,
     awaits_binds: AtomicBool,
     /// True if a client's bind has ended in an error or a timeout since the address was last healthy.
     has_failed_bind: AtomicBool,
-    /// The connections that serve clients.
+    /// The number of connections to this address that serve clients.
     connections: AtomicU32,
     /// When a connection that serves clients last received something.
     last_heard: AtomicU64,
@@ -46,13 +48,13 @@ pub struct Address {
     pub after_refusal: AfterRefusal,
     pub distance: Distance,
     pub safe_idle_time: Mutex<SafeIdleTime>,
-    /// Asks the next health check to make a trial bind.
+    /// If set, the next health check sends a test bind, to see whether the server fails all binds.
     pub suspicious_bind: Mutex<Option<SuspiciousBind>>,
     /// When the first of the certificates in the last full handshake expires, in seconds since 1970.
     pub certificate_expiry: Mutex<Option<i64>>,
 }
 
-/// A client's bind that ended in an error or a timeout, instead of a verdict on its password.
+/// A client's bind that ended in an error or a timeout, instead of its password being accepted or rejected.
 #[derive(Clone, Debug)]
 pub struct SuspiciousBind {
     pub name: Arc<[u8]>,
@@ -64,11 +66,11 @@ pub struct Addresses(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    /// In the order of the last lookup.
+    /// The addresses from the last DNS lookup, in its order.
     listed: Vec<Arc<Address>>,
-    /// No longer listed, but with connections.
+    /// The addresses that DNS no longer lists, but that still have connections.
     former: Vec<Arc<Address>>,
-    /// True if DNS has said since that the name does not exist.
+    /// True if DNS has said, since the last successful lookup, that the host name does not exist.
     is_name_gone: bool,
     /// The address of the last successful connection.
     preferred: Option<SocketAddr>,
@@ -131,7 +133,7 @@ impl Address {
         self.health().outranks_empty(self.last_heard(), now)
     }
 
-    /// Returns true if a client's bind has ended in an error or a timeout since it was last healthy.
+    /// Returns true if a client's bind has ended in an error or a timeout since this address was last healthy.
     pub fn has_failed_bind(&self) -> bool {
         self.has_failed_bind.load(Ordering::Relaxed)
     }
@@ -140,7 +142,7 @@ impl Address {
         self.awaits_binds.load(Ordering::Relaxed)
     }
 
-    /// Asks the next health check for a trial bind below the same base as `bind`, unless the server has checked the
+    /// Asks the next health check to send a test bind below the same base as `bind`, unless the server has checked the
     /// password. The client's own error does not count against the server, because a client could provoke one with an
     /// odd name.
     pub fn note_suspicious_bind(&self, bind: &Bind, answer: BindAnswer) {
@@ -201,8 +203,8 @@ impl Address {
         health.rejects_connections() && (!may_serve || health.is_untrusted())
     }
 
-    /// Returns true if the server has left requests unanswered for too long to be merely pausing. The time since its
-    /// last answer does not show that, because it may have had no requests.
+    /// Returns true if the server has left requests unanswered for longer than a temporary pause could explain. The
+    /// time since its last answer does not show that, because it may have had no requests.
     pub fn has_outlasted_pause(&self, now: ProcessTick) -> bool {
         let since = self.health().unanswered_since();
         since.is_some_and(|since| now.since(since).min(self.silence(now)) >= MAX_SERVER_PAUSE)
@@ -251,7 +253,7 @@ impl Addresses {
         order
     }
 
-    /// Returns the result of the last lookup, unless the name has gone since.
+    /// Returns the addresses from the last DNS lookup, unless DNS has since said that the host name does not exist.
     pub fn last_answer(&self) -> Vec<Option<SocketAddr>> {
         let known = self.0.lock();
         known.listed.iter().filter(|_| !known.is_name_gone).map(|address| address.socket).collect()
@@ -284,7 +286,8 @@ impl Addresses {
         [&known.listed[..], &known.former].concat()
     }
 
-    /// Returns the addresses that get binds in preference to an empty server.
+    /// Returns the addresses that have the directory's entries and are at worst slow. Binds go to them rather than to
+    /// an empty server.
     pub fn complete(&self, now: ProcessTick) -> Vec<Arc<Address>> {
         let known = self.0.lock();
         known.listed.iter().filter(|address| !known.is_name_gone && address.outranks_empty(now)).cloned().collect()
@@ -294,7 +297,8 @@ impl Addresses {
         self.all().iter().any(|address| address.has_connections())
     }
 
-    /// Continues with the health and the connections of `former`. Returns false if this server has no such address.
+    /// Takes over `former`, an address from the previous configuration, with its health and its connections. Returns
+    /// false if this server has no such address.
     pub(super) fn adopt(&self, former: &Arc<Address>) -> bool {
         let mut known = self.0.lock();
         let same = known.listed.iter_mut().find(|address| address.socket == former.socket);
@@ -316,8 +320,9 @@ impl Addresses {
     }
 
     /// Returns true if an attempt to connect would only make its client wait: all addresses are failing, and one has
-    /// been silent for too long to be merely pausing. An address that refuses connections keeps nobody waiting, so that
-    /// alone is no reason to stop trying. It is also true for a name that has never resolved.
+    /// been silent for longer than a temporary pause could explain. An address that refuses connections keeps nobody
+    /// waiting, so that alone is no reason to stop trying. The result is also true for a host name that has never
+    /// resolved.
     pub(super) fn are_long_silent(&self, now: ProcessTick) -> bool {
         let listed = self.listed();
         let is_long_silent = |address: &Arc<Address>| address.health().is_long_silent(address.last_heard(), now);
@@ -353,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_is_no_longer_listed_is_kept_for_its_connections() {
+    fn an_address_that_dns_no_longer_lists_is_kept_while_it_has_connections() {
         let addresses = Addresses::default();
         order(&addresses, &[1, 2]);
         addresses.listed()[0].count_in();

@@ -1,4 +1,5 @@
-//! The answers to a bind with which the proxy cannot do its job, and their remedies.
+//! The responses to a bind that keep the proxy from protecting accounts, such as a rejection that it does not
+//! recognize, and their fixes.
 
 use bindproxy_core::account::people::login_of;
 use bindproxy_core::store::{PolicyError, Verdict};
@@ -7,26 +8,27 @@ use crate::codec::bind::Bind;
 use crate::codec::code;
 
 const MAX_RULE_CHARACTERS: usize = 200;
-/// With result 53, from 389 DS with `nsslapd-minssf`.
+/// The diagnostic text that 389 DS sends with result 53 if a connection is less secure than `nsslapd-minssf` requires.
 const SSF_TOO_LOW_TEXT: &[u8] = b"Minimum SSF not met";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AnswerFault {
-    /// The server checks no password on such a connection.
+    /// The server checks no password on a connection without sufficient encryption.
     NeedsEncryption { result: u32 },
     /// A result 49 that is not cached because no rule matches it. `rule` is a suggested rule that would cache it, and
     /// contains neither name nor password.
     UnknownRefusal { rule: String },
-    /// The password policy control may say that the account is locked, or that its password must be changed.
-    /// `is_added` is true if only the proxy has asked for it.
+    /// The response has a password policy control that the proxy cannot parse. The control may say that the account is
+    /// locked, or that its password must be changed. `is_added` is true if the proxy requested the control and the
+    /// client did not.
     UnreadableControl { is_added: bool },
 }
 
 impl AnswerFault {
     pub(super) const KINDS: usize = 3;
 
-    /// Returns the fault in the answer to a simple bind with a password. `is_added` is true if the proxy has added the
-    /// password policy control to it.
+    /// Returns the problem, if any, in the answer to a simple bind with a password. `is_added` is true if the proxy has
+    /// added the password policy control to the bind.
     #[inline]
     pub fn of(bind: &Bind, verdict: &Verdict, is_added: bool, has_rule: impl FnOnce(&Verdict) -> bool) -> Option<Self> {
         let is_unreadable = || verdict.password_policy_error() == Some(PolicyError::Unreadable);

@@ -1,4 +1,4 @@
-//! Keeps the faults that a server's answers to binds have shown, until their cause is gone.
+//! Records the problems seen in a server's bind responses, such as unrecognized rejections, until their cause is gone.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -23,11 +23,11 @@ const OF_ACCOUNT: usize = AnswerFault::KINDS;
 type Sightings = [Option<Sighting>; AnswerFault::KINDS + 1];
 
 pub struct AnswerWatch {
-    /// The latest of each kind.
+    /// The latest problematic bind response of each kind.
     sightings: Mutex<Sightings>,
     logs: [LogThrottle; AnswerFault::KINDS],
     has_checked_password: AtomicBool,
-    /// Set while a success would change nothing here, so that the usual login takes no lock.
+    /// Set while a successful bind would clear no recorded problem, so that the usual login need not lock the mutex.
     ignores_success: AtomicBool,
 }
 
@@ -49,10 +49,11 @@ impl Sighting {
         }
     }
 
-    /// Returns whether this later answer, which has no fault, shows that the cause is gone.
+    /// Returns whether a later, normal bind response shows that the cause of this problem is gone.
     fn is_ended_by(&self, result: u32, name: NameHash) -> bool {
-        // Only the same name counts. A server may answer a mistyped name with a plain 49 while it still gives the
-        // faulty answer for its real accounts, and a typo would then clear the warning.
+        // A normal rejection clears the problem only if it is for the same bind name. A server may answer a mistyped
+        // name with a plain 49 while it still gives the faulty answer for its real accounts, and a typo would then
+        // clear the warning.
         let is_refused_as_usual = result == code::INVALID_CREDENTIALS && name == self.name;
         match self.fault {
             AnswerFault::NeedsEncryption { result: _ } => result == code::SUCCESS || is_refused_as_usual,
@@ -74,7 +75,7 @@ impl Default for AnswerWatch {
 }
 
 impl AnswerWatch {
-    /// Notes an answer with a fault, and returns whether to log it.
+    /// Records a bind response that shows a problem, and returns whether to log it.
     pub(super) fn note_fault(&self, sighting: Sighting) -> bool {
         let (kind, at) = (sighting.fault.kind(), sighting.at);
         self.update(sighting.verdict.code(), |sightings| sightings[kind] = Some(sighting));
@@ -92,12 +93,13 @@ impl AnswerWatch {
         }
     }
 
-    /// Returns true while the failures of a real account reach the directory because no rule matches its response.
+    /// Returns true while the failures of a real account reach the directory because no caching rule matches the
+    /// directory's rejection.
     pub fn has_unrecognized_rejection(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> bool {
         self.sightings.lock()[OF_ACCOUNT].as_ref().is_some_and(|it| it.holds(has_rule, now))
     }
 
-    /// Notes an answer without a fault.
+    /// Records a normal bind response, which may clear earlier problems.
     #[inline]
     pub(super) fn note_usual(&self, result: u32, name: &[u8]) {
         if result != code::SUCCESS || !self.ignores_success.load(Ordering::Relaxed) {
@@ -109,7 +111,7 @@ impl AnswerWatch {
         }
     }
 
-    /// Notes the result of a bind of the proxy's own, which ends no fault.
+    /// Records the result of a test bind that the proxy itself sent. It clears no recorded problem.
     pub fn note_trial(&self, result: u32) {
         self.update(result, |_| {});
     }
@@ -128,7 +130,8 @@ impl AnswerWatch {
         self.has_checked_password.load(Ordering::Relaxed)
     }
 
-    /// Returns the faults that still hold. `has_rule` asks the present rules, which a reload may have changed.
+    /// Returns the problems with bind responses that still apply. `has_rule` consults the current caching rules, which
+    /// a reload may have changed.
     pub fn faults(&self, has_rule: impl Fn(&Verdict) -> bool, now: ProcessTick) -> Vec<AnswerFault> {
         let mut faults = Vec::new();
         for sighting in self.sightings.lock().iter().flatten().filter(|it| it.holds(&has_rule, now)) {

@@ -1,8 +1,8 @@
 //! The logged-in sessions that have a connection of their own to one server and could share one, and the order in which
 //! they are asked to share when connections are scarce. They belong to all workers.
 //!
-//! A session that has given up its connection cannot get one back, because the proxy has no password. So as few as
-//! possible are asked, and those of the largest groups first.
+//! A session that has given up its connection cannot get one back, because the proxy has no password. So as few
+//! sessions as possible are asked to share, starting with the largest groups of sessions that have the same identity.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ struct Entry {
     asked: Option<ProcessTick>,
 }
 
-/// What a session reads and writes without the lock.
+/// The flags that a session reads and writes without locking the list of candidates.
 #[derive(Debug, Default)]
 struct Signals {
     is_asked: AtomicBool,
@@ -49,7 +49,8 @@ struct Signals {
     session: OnceLock<Waker>,
 }
 
-/// A session's place among the candidates. Dropping it withdraws the session.
+/// A session's place among those that may be asked to share a connection. Dropping it removes the session from the
+/// list.
 #[derive(Debug)]
 #[must_use]
 pub struct Candidate {
@@ -62,14 +63,17 @@ pub struct Candidate {
 pub struct Demand {
     /// The number of connections to free.
     pub excess: usize,
-    /// A group with no more members than this saves nothing by sharing.
+    /// The number of connections that a group of sessions with one identity shares. A group with no more sessions than
+    /// this saves nothing by sharing.
     pub group_connections: usize,
-    /// A more recent login is not asked to share yet, and no smaller group is asked in its place.
+    /// A session that logged in more recently than this is not asked to share a connection yet, and no smaller group of
+    /// sessions is asked in its place.
     pub min_age: Duration,
 }
 
 impl Candidates {
-    /// Adds a session. `group_size` counts the members of its group, including those that share already.
+    /// Adds a session that could share a connection. `group_size` counts the sessions with the same identity, including
+    /// those that share already.
     pub fn offer(self: &Arc<Self>, group_size: Arc<AtomicUsize>, now: ProcessTick) -> Candidate {
         let signals = Arc::<Signals>::default();
         let mut inner = self.inner.lock();
@@ -79,13 +83,13 @@ impl Candidates {
         Candidate { candidates: self.clone(), number, signals }
     }
 
-    /// Returns whether asking could free a connection soon.
+    /// Returns whether asking sessions to share could free a connection soon.
     pub fn can_free_connection(&self, group_connections: usize, now: ProcessTick) -> bool {
         self.inner.lock().entries.values().any(|entry| entry.size() > group_connections && !entry.is_busy(now))
     }
 
-    /// Asks as many sessions to share as `demand` needs, in their order, and withdraws the request from all others.
-    /// Returns false if there is no such session.
+    /// Asks as many sessions to share a connection as `demand` needs, in priority order, and withdraws the request from
+    /// all others. Returns false if there is no session to ask.
     pub fn ask(&self, demand: Demand, now: ProcessTick) -> bool {
         let mut inner = self.inner.lock();
         let mut ranked = Vec::new();
@@ -142,13 +146,15 @@ impl Candidate {
         self.signals.is_asked.load(Ordering::Relaxed)
     }
 
-    /// Records that the session goes to sleep with its connection, and names the task to wake when it is asked.
+    /// Records that the session goes to sleep with its own connection, and registers the task to wake when the session
+    /// is asked to share.
     pub fn keeps_connection(&self, session: &Waker) {
         self.signals.has_declined.store(true, Ordering::Relaxed);
         self.signals.session.get_or_init(|| session.clone());
     }
 
-    /// Moves the session behind all sessions that have not called this method.
+    /// Makes this session one of the last to be asked to share a connection, after all sessions that have not called
+    /// this method.
     pub fn go_last(&self) {
         if !self.signals.is_last.swap(true, Ordering::Relaxed) {
             self.signals.is_asked.store(false, Ordering::Relaxed);
@@ -180,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_logins_of_the_largest_group_are_asked_to_share_and_no_more_than_needed() {
+    fn only_as_many_sessions_as_needed_are_asked_to_share_connections_largest_group_and_oldest_first() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 0));
         assert!(ask(&candidates, 2, 500));
@@ -192,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_would_save_no_connection_is_never_asked_to_share() {
+    fn a_group_of_sessions_too_small_to_save_a_connection_is_never_asked_to_share_connections() {
         let candidates = Arc::default();
         let pair = group(&candidates, 2, 0);
         assert!(!ask(&candidates, 2, 500) && !candidates.can_free_connection(2, ProcessTick(500)));
@@ -200,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_group_is_not_asked_to_share_in_place_of_recent_logins_of_a_large_group() {
+    fn a_small_session_group_is_not_asked_to_share_connections_in_place_of_a_large_groups_new_logins() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 1_000));
         assert!(ask(&candidates, 1, 1_499));
@@ -210,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_marked_to_share_last_are_asked_after_those_of_smaller_groups() {
+    fn sessions_told_to_go_last_are_asked_to_share_connections_after_those_of_smaller_session_groups() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 4, 0));
         large[..3].iter().for_each(Candidate::go_last);
@@ -219,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_has_not_run_since_it_was_asked_to_share_does_not_count_as_busy() {
+    fn a_session_not_polled_since_it_was_asked_to_share_a_connection_does_not_count_as_busy() {
         let candidates = Arc::default();
         let members = group(&candidates, 4, 0);
         members[0].keeps_connection(Waker::noop());
@@ -229,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_session_does_not_keep_the_next_from_being_asked_to_share() {
+    fn if_a_session_is_too_busy_to_share_a_connection_the_next_session_is_asked() {
         let candidates = Arc::default();
         let mut members = group(&candidates, 4, 0);
         ask(&candidates, 1, 500);

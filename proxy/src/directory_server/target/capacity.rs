@@ -15,7 +15,7 @@ pub struct Capacity {
     pub permits: Arc<Permits>,
     /// The limit on connections that sessions keep.
     pub slots: Arc<SessionSlots>,
-    /// Above this number of kept connections, `sharing.mode: WhenNeeded` shares.
+    /// When sessions keep more connections than this, `sharing.mode: WhenNeeded` makes them share connections.
     sharing_threshold: AtomicU32,
     pub(crate) candidates: Arc<Candidates>,
     /// Logged-in sessions that use shared connections.

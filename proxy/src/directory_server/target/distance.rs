@@ -2,8 +2,8 @@
 //! no I/O.
 //!
 //! Behind a VPN, the time of a login is almost all round trips. The proxy then works ahead to save some, for example by
-//! logging in the service account before it is needed. At a near server that would gain nothing, and cost it
-//! operations, unless its password hash makes every bind slow.
+//! logging in the service account before it is needed. At a nearby server, working ahead would only add load, unless
+//! the server's password hash makes every bind slow.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_near_server_has_slow_logins_after_several_slow_logins_and_no_fast_one() {
+    fn a_nearby_server_counts_as_slow_to_log_in_after_several_slow_logins_and_no_fast_one() {
         for (logins, is_slow) in [(&[90, 90][..], false), (&[90; 3], true), (&[90, 1, 90, 90, 90], false)] {
             let distance = Distance::default();
             distance.note_answer(Duration::from_millis(1));
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_time_is_safe_if_a_longer_one_was_survived_and_the_check_connection_is_alive() {
+    fn an_idle_connection_needs_no_probe_if_another_idled_longer_and_the_health_check_connection_works() {
         let (mut idle_time, seconds) = (SafeIdleTime::default(), Duration::from_secs);
         idle_time.survived(seconds(9));
         idle_time.survived(seconds(5));

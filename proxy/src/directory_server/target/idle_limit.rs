@@ -11,8 +11,8 @@ use bindproxy_core::time::ProcessTick;
 const MIN_PLAUSIBLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Two idle times agree if they differ by at most one part in this many.
 const TOLERANCE_DIVISOR: u32 = 5;
-/// How long a learned limit holds. While it is in force, no connection stays idle for long enough to show that it was
-/// wrong or has been raised, so it would otherwise hold for ever.
+/// How long a learned idle limit is used. While it is in force, no connection stays idle for long enough to show that
+/// the limit was wrong or has been raised, so without an expiry it would apply forever.
 const LEARNED_LIMIT_LIFETIME: Duration = Duration::from_secs(3_600);
 /// Spare connections that may stay idle for this long are replaced rarely enough, and need no keepalive.
 const LONG_IDLE_LIMIT: Duration = Duration::from_secs(300);
@@ -35,7 +35,7 @@ impl IdleLimit {
     /// Records the end of a connection that had been idle for `idle`. Two consecutive closes after about the same idle
     /// time establish a limit.
     ///
-    /// The second connection counts only if it was still in use after the first had ended. A restart ends all
+    /// The second closed connection counts only if it was still in use after the first had ended. A restart ends all
     /// connections at once, and those that were opened together have the same age. They would establish a limit of a
     /// few seconds, and the proxy would replace its idle connections at that pace from then on.
     pub fn observe_close(&mut self, idle: Duration, now: ProcessTick) {
@@ -73,7 +73,8 @@ pub fn needs_keepalive(idle: Duration, limit: Duration) -> bool {
 mod tests {
     use super::*;
 
-    /// Returns the seconds that connections are kept at `second`, after closes at these seconds with these idle times.
+    /// Returns how many seconds a connection may stay idle at time `second`. `closes` lists the time and the idle
+    /// duration of each earlier close, in seconds.
     fn kept(closes: &[(u64, u64)], second: u64) -> u64 {
         let mut limit = IdleLimit::default();
         for (at, idle) in closes {
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn two_closes_at_the_same_idle_time_limit_idling_to_four_fifths_of_it_for_an_hour() {
+    fn after_two_closes_at_the_same_idle_time_connections_idle_at_most_four_fifths_as_long_for_an_hour() {
         assert_eq!(kept(&[(100, 60)], 200), 600);
         assert_eq!([200, 3_799, 3_800].map(|second| kept(&[(100, 60), (200, 61)], second)), [48, 48, 600]);
     }

@@ -1,5 +1,6 @@
 //! Remembers which addresses of a server are known to lead to a directory, and not back to this proxy. A health check
-//! finds that out by its [`mark`](super::mark).
+//! finds that out by requesting a special attribute name, the [`mark`](super::mark), which the proxy recognizes if the
+//! check comes back to it.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! The mark by which the proxy recognizes its own health checks.
+//! The mark by which the proxy recognizes its own health checks: a special attribute name that their rootDSE search
+//! requests.
 //!
 //! A check that arrives as a client's request shows that the upstream leads back to the proxy, where requests would be
 //! forwarded for ever. The mark is the name of an attribute that no directory has, so directories leave it out of their
@@ -8,16 +9,16 @@ use crate::codec::frame::Peek;
 use crate::codec::{build, element};
 
 const PREFIX: &str = "bindproxy-check-";
-/// The prefix and 16 hexadecimal digits.
+/// The length of the attribute name that marks a health check: the prefix and 16 hexadecimal digits.
 const MARK_BYTES: usize = PREFIX.len() + 16;
 const KEY_CONTEXT: &str = "bindproxy 2025-12 mark of health checks";
 const TIME_LIMIT_SECONDS: u32 = 5;
 
-/// The mark of this process, or of all members of its cluster.
+/// The attribute name that identifies the health checks of this process, or of all members of its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckMark {
     current: String,
-    /// The mark of members that do not have the new hashing key yet.
+    /// The attribute name that identifies health checks from members that do not have the new hashing key yet.
     previous: Option<String>,
 }
 
@@ -31,13 +32,13 @@ pub enum Origin {
 }
 
 impl CheckMark {
-    /// Returns the mark of a process without a cluster.
+    /// Returns the attribute name that identifies the health checks of a process without a cluster.
     pub fn of_process(random: u64) -> Self {
         Self { current: Self::written(random), previous: None }
     }
 
-    /// Returns the mark that all members with this hashing key share. The name alone is not enough, because a cluster
-    /// in front of this one may have the same name.
+    /// Returns the attribute name that identifies the health checks of all members with this hashing key. The cluster's
+    /// name alone is not enough, because a cluster in front of this one may have the same name.
     pub fn of_cluster(name: &str, key: &[u8; 32], previous: Option<&[u8; 32]>) -> Self {
         let mark = |key: &[u8; 32]| {
             let hash = blake3::keyed_hash(&blake3::derive_key(KEY_CONTEXT, key), name.as_bytes());
@@ -51,7 +52,7 @@ impl CheckMark {
         format!("{PREFIX}{mark:016x}")
     }
 
-    /// Builds a marked search of the rootDSE.
+    /// Builds a rootDSE search that requests the attribute name by which the proxy recognizes its own health checks.
     pub fn root_search(&self, message_id: u32, attributes: &[&str]) -> Vec<u8> {
         build::base_search(message_id, "", &[attributes, &[&self.current]].concat(), TIME_LIMIT_SECONDS)
     }

@@ -51,10 +51,10 @@ pub struct Target {
     pub own_identity: OwnIdentityProofs,
     /// Set once the server has answered with these settings, so that they are not to blame for a later failure.
     pub has_answered: AtomicBool,
-    /// What its answers to binds have shown with these settings.
+    /// The problems that this server's bind responses have shown with these settings.
     pub answers: AnswerWatch,
     pub metrics: UpstreamMetrics,
-    /// The part that survives a reload.
+    /// The part of the server's state that survives a reload.
     pub state: Arc<TargetState>,
 }
 

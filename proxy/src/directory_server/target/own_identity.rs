@@ -1,4 +1,5 @@
-//! What the addresses of a server have proved about the login that comes with the proxy's certificate or unix socket.
+//! Records which addresses of a server are verified to end the implicit login that comes with the proxy's client
+//! certificate or unix socket.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,7 +19,8 @@ pub struct OwnIdentityProofs {
 }
 
 impl OwnIdentityProofs {
-    /// Returns whether the address leaves "Who am I?" unanswered, or `None` if it has not passed the test yet.
+    /// Returns whether the address leaves "Who am I?" unanswered, or `None` if it has not passed the test that its
+    /// implicit login can be ended.
     pub fn at(&self, address: Option<SocketAddr>) -> Option<bool> {
         self.proved.lock().get(&address).copied()
     }
@@ -38,7 +40,8 @@ impl OwnIdentityProofs {
         self.proved.lock().clear();
     }
 
-    /// Returns true while an address does not tell whether an anonymous bind ends the login.
+    /// Returns true while an address leaves "Who am I?" unanswered, so that the proxy cannot tell whether an anonymous
+    /// bind ends its implicit login.
     pub fn hides_login(&self) -> bool {
         self.hides_login.load(Ordering::Relaxed)
     }

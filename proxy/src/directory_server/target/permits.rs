@@ -1,8 +1,9 @@
 //! Limits the connections to one upstream over the whole process, and queues the sessions that wait for one.
 //!
-//! These are permits and not a shared pool, because a socket belongs to the event loop of one worker. The queue is fair
-//! over the workers, with one exception: a returned connection goes to a waiter of the same worker, unless one of
-//! another worker has waited noticeably longer. Moving a permit to another worker costs a new connection.
+//! The workers share permits to open connections, rather than a pool of connections, because a socket belongs to the
+//! event loop of one worker. The queue is fair across workers, with one exception: a returned connection goes to a
+//! waiting session of the same worker, unless a session of another worker has waited noticeably longer. Moving a permit
+//! to another worker costs a new connection.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -138,8 +139,8 @@ impl Permits {
     }
 }
 
-/// Removes waiters that have given up from the front of a queue, and from all of it if it is full. A pass over thousands
-/// for each of them would stall the workers when they are needed most.
+/// Removes the waiters that have given up from the front of a queue, or from the whole queue if it is full. Scanning
+/// thousands of waiters every time would stall the workers when they are needed most.
 pub(super) fn forget_closed<W>(waiters: &mut VecDeque<W>, is_closed: impl Fn(&W) -> bool) {
     while waiters.pop_front_if(|waiter| is_closed(waiter)).is_some() {}
     if waiters.len() >= MAX_WAITERS {
@@ -151,7 +152,7 @@ pub(super) fn forget_closed<W>(waiters: &mut VecDeque<W>, is_closed: impl Fn(&W)
 pub(crate) enum Handover {
     /// No session is waiting: keep the connection idle.
     Nobody,
-    /// Set it aside under `serial`, then send [`Grant::SetAside`].
+    /// Set the connection aside under `serial` for a waiter of this worker, then send [`Grant::SetAside`].
     Local { serial: u64, grant: oneshot::Sender<Grant> },
     /// A waiter of another worker is due: close the connection, so that its permit moves there.
     OtherWorker,
@@ -193,7 +194,7 @@ mod tests {
         let mut second = permits.wait(1, ProcessTick(1)).unwrap();
         drop(held);
         assert!(matches!(first.granted.try_recv(), Ok(Grant::Permit(_))));
-        // The permit just received was dropped again by the assertion, so it moved on.
+        // The previous assertion dropped the permit that it received, so the permit passed to the next waiter.
         assert!(matches!(second.granted.try_recv(), Ok(Grant::Permit(_))));
         assert_eq!((permits.taken(), permits.waiting()), (0, 0));
     }
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiter_on_the_same_worker_is_preferred_within_the_fairness_slack() {
+    fn a_returned_connection_goes_to_a_waiter_on_the_same_worker_unless_another_waited_much_longer() {
         let permits = Permits::new(1);
         let _held = permits.try_take().unwrap();
         let _other = permits.wait(1, ProcessTick(0)).unwrap();

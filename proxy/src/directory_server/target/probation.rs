@@ -1,4 +1,5 @@
-//! Records the failed binds at a server until it has authenticated a user, so that they can be withdrawn.
+//! Records the failed binds at a server until it has authenticated a user, so that they can be removed from the
+//! negative cache if the server was configured by mistake.
 //!
 //! A server that was configured by mistake, such as one of another directory, rejects every correct password. When the
 //! mistake is corrected, these failures must leave the negative cache too, or users stay rejected for a whole TTL.
@@ -34,7 +35,8 @@ impl Probation {
         }
     }
 
-    /// Continues the probation that this server had under another name.
+    /// Takes over what was recorded for this server under its previous name: whether it has authenticated a user, and
+    /// its failed binds.
     pub fn inherit(&self, former: &Self) {
         match former.take_failures() {
             Some(failures) => self.failures.lock().append(failures),
@@ -42,7 +44,7 @@ impl Probation {
         }
     }
 
-    /// Returns the failures to withdraw when the server is removed.
+    /// Returns the failed binds to remove from the negative cache when the server is removed from the configuration.
     pub fn take_failures(&self) -> Option<ProvisionalFailures> {
         (!self.has_authenticated()).then(|| std::mem::take(&mut *self.failures.lock()))
     }

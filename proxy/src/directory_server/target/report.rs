@@ -1,4 +1,4 @@
-//! Passes what checks and clients find at a server on to its health, and logs what changes.
+//! Updates a server's health state with what health checks and clients observe there, and logs the changes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -107,7 +107,7 @@ impl Target {
         }
     }
 
-    /// Looks for a fault in the answer to a client's bind, and logs it.
+    /// Checks the answer to a client's bind for a problem, such as an unrecognized rejection, and logs it.
     #[inline]
     pub fn watch_answer(
         &self,
@@ -133,8 +133,8 @@ impl Target {
 
     /// Records the result of a connection made for a client.
     ///
-    /// It is ignored while the upstream leads back to this proxy. A connection from before the address changed may
-    /// still reach the real directory, and its success would bring the upstream up although every new one loops.
+    /// The result is ignored while the upstream leads back to this proxy. A connection from before the address changed
+    /// may still reach the real directory, and its success would bring the upstream up although every new one loops.
     pub fn record_health(&self, outcome: Result<(), Option<Fault>>, policy: &HealthCheck) {
         if !self.state.leads_back() {
             self.record_check(outcome, policy);

@@ -33,9 +33,9 @@ pub enum Standing {
     Unlisted {
         since: ProcessTick,
     },
-    /// The configuration no longer allows the route, but no other server works, so its clients stay.
+    /// The configuration no longer allows these connections, but no other server works, so their clients stay.
     Outdated,
-    /// The route's clients must leave.
+    /// The clients on connections with this address and these TLS settings must disconnect or move.
     Retired {
         since: ProcessTick,
         /// The deadline for open paged searches and transactions. `None` if the connection is no longer trusted.
@@ -54,7 +54,8 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Many clients never finish their paged search.
+    /// A paged search or a transaction counts as abandoned after this long without progress. Many clients never finish
+    /// their paged search.
     pub const TIMEOUT: Duration = Duration::from_secs(30);
 
     pub fn beginning(now: ProcessTick) -> Self {
@@ -67,14 +68,14 @@ impl Route {
         *self.standing.lock()
     }
 
-    /// Returns true if the server was removed, but this work keeps its client there for now.
+    /// Returns true if the server was removed, but this paged search or transaction keeps its client there for now.
     pub fn lets_finish(&self, work: Progress, now: ProcessTick) -> bool {
         let Standing::Retired { since, finish_by: Some(deadline) } = self.standing() else { return false };
         work.began <= since && now.since(work.last_step) < Progress::TIMEOUT && now < deadline
     }
 }
 
-/// The routes of all open connections of a process.
+/// The routes (server address, settings, and certificates) of all open connections of a process.
 #[derive(Default)]
 pub struct Routes {
     all: Mutex<Vec<Weak<Route>>>,
@@ -82,7 +83,8 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Returns the route for a new connection.
+    /// Returns the route for a new connection: the record shared by all connections with the same address, settings,
+    /// and certificates.
     pub(crate) fn join(
         &self,
         target: &Arc<Target>,
@@ -113,7 +115,7 @@ impl Routes {
         self.all.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Gives each route the standing that `judge` returns.
+    /// Asks `judge` for each route whether its connections may stay in use, and stores the answer.
     pub(crate) fn review(&self, judge: impl Fn(&Route) -> Standing) {
         let mut has_retired = false;
         for route in self.open() {
@@ -124,7 +126,8 @@ impl Routes {
         self.has_retired.store(has_retired, Ordering::Relaxed);
     }
 
-    /// Returns true while a connection waits for proof that another server works.
+    /// Returns true while a connection that the configuration no longer allows is kept because no other server is known
+    /// to work.
     pub fn has_outdated(&self) -> bool {
         self.open().iter().any(|route| route.standing() == Standing::Outdated)
     }

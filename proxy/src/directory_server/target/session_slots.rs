@@ -1,8 +1,8 @@
 //! Limits how many sessions keep a connection to one upstream for longer than a bind takes, and queues the others.
 //!
-//! The limit is lower than that of all connections ([`super::permits`]), and a bind works without a slot. So a login
-//! finds a connection however many clients stay connected. Otherwise one application with a large pool could keep
-//! everybody else from logging in.
+//! The limit is lower than the limit on all connections ([`super::permits`]). A session needs a *slot* to keep a
+//! connection, but not to send a bind. So a login finds a connection however many clients stay connected. Otherwise one
+//! application with a large pool could keep everybody else from logging in.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub enum SlotKind {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
-    /// The slots of clients that stay connected.
+    /// The number of connection slots held by clients that stay connected.
     pub kept: u32,
     /// Nine tenths of the limit.
     pub nearly_all: u32,
@@ -213,8 +213,8 @@ impl Inner {
 }
 
 impl SessionSlot {
-    /// Converts the slot to `kind`, for a session that stays connected. Returns `None` for the slot of a bind whose
-    /// capacity other logins have taken.
+    /// Converts the slot to `kind`, for a session that stays connected. Returns `None` if the slot was held for a bind
+    /// in flight and successful logins have meanwhile used up the limit.
     pub fn pass_to(mut self, kind: SlotKind) -> Option<Self> {
         let mut inner = self.slots.inner.lock();
         let has_room = self.kind != SlotKind::Bind || inner.has_room_for(SlotKind::Login);
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_served_before_an_anonymous_client_that_has_waited_longer() {
+    fn a_login_gets_a_connection_slot_before_an_anonymous_client_that_has_waited_longer() {
         let slots = SessionSlots::new(1);
         let held = slots.try_take(SlotKind::Unauthenticated).unwrap();
         assert!(slots.try_take(SlotKind::Login).is_none());
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn exhaustion_ends_when_a_tenth_of_the_slots_is_free() {
+    fn connection_slots_stop_counting_as_exhausted_when_a_tenth_of_them_is_free() {
         let slots = SessionSlots::new(20);
         let mut held = take(&slots, 20, SlotKind::Login);
         assert!(!slots.is_exhausted(), "nobody was refused");
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_raised_limit_ends_exhaustion() {
+    fn connection_slots_stop_counting_as_exhausted_when_their_limit_is_raised() {
         let slots = SessionSlots::new(1);
         let _held = slots.try_take(SlotKind::Login).unwrap();
         assert!(slots.record_refusal());

@@ -32,12 +32,14 @@ pub struct TargetState {
     pub(crate) dns_log: LogThrottle,
     pub addresses: Addresses,
     health: Mutex<ServerHealth>,
-    /// Copies of the health, so that a login needs no lock.
+    /// This and the following flags copy parts of the server's health state, so that a login can read them without
+    /// locking a mutex.
     is_up: AtomicBool,
     is_degraded: AtomicBool,
     watches_logins: AtomicBool,
     watches_suffixes: AtomicBool,
-    /// False while DNS omits the server. A health check that began earlier cannot tell that from its list of servers.
+    /// False while DNS omits the server. A health check that began before the DNS change still has the server in its
+    /// list, and needs this flag to notice.
     is_listed: AtomicBool,
     /// Limits the connection attempts while the server is down.
     pub(crate) connects_while_down: Semaphore,
@@ -168,7 +170,8 @@ impl TargetState {
             && self.addresses.listed().iter().all(|it| it.lacks_entries())
     }
 
-    /// Returns true if the server is degraded, and an address answers only for its rootDSE.
+    /// Returns true if the server is degraded, and one of its addresses answers reads of the rootDSE but not of the
+    /// base entry.
     pub fn is_stalled(&self) -> bool {
         self.is_degraded.load(Ordering::Relaxed) && self.addresses.listed().iter().any(|address| address.is_stalled())
     }
@@ -192,7 +195,7 @@ impl TargetState {
         self.addresses.listed().iter().any(|address| address.lacks_entries()) && self.addresses.complete(now).is_empty()
     }
 
-    /// Returns whether the last check came back to this proxy.
+    /// Returns whether the last health check arrived at this proxy itself, so the upstream's address is a loop.
     pub fn leads_back(&self) -> bool {
         self.health.lock().leads_back()
     }

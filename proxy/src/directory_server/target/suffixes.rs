@@ -19,7 +19,8 @@ impl Suffixes {
     pub fn of(root: &Entry) -> Option<Self> {
         let is_internal = |suffix: &str| {
             let suffix = suffix.to_ascii_lowercase();
-            // `CN=Configuration,DC=corp` stays: it is all that two trees of one forest have in common.
+            // `CN=Configuration,DC=corp` is not filtered out as internal: it is the only suffix that two trees of one
+            // Active Directory forest have in common.
             INTERNAL_SUFFIXES.contains(&suffix.as_str()) || (suffix.starts_with("cn=") && !suffix.contains(','))
         };
         let all = root.values("namingContexts").iter().map(|value| String::from_utf8_lossy(value).into_owned());
@@ -45,8 +46,8 @@ impl Suffixes {
 
 /// Returns the problem and its remedy if the named servers do not all hold the same directory.
 ///
-/// Servers belong together if any of their suffixes overlap, also by way of a third: the replicas of two subtrees have
-/// nothing in common but their provider.
+/// Two servers hold the same directory if any of their suffixes overlap, directly or through a third server: the
+/// replicas of two subtrees have nothing in common but their provider.
 pub fn different_directories(servers: &[(&str, Suffixes)]) -> Option<String> {
     let (first, others) = servers.split_first()?;
     let (mut linked, mut others) = (vec![first], others.iter().collect::<Vec<_>>());

@@ -19,7 +19,8 @@ use super::{MAX_EVENTS, table_of};
 use crate::gate::Gate;
 use crate::metrics::{BindDecision, BindResult};
 
-/// This many devices fit into one message, even with the longest names.
+/// The statistics of this many devices that send incorrect passwords fit into one cluster message, even with the
+/// longest bind names.
 const DEVICES_PER_PARCEL: usize = 200;
 const EVENTS_PER_PARCEL: usize = 4_096;
 
@@ -29,7 +30,7 @@ pub enum Parcel {
     Counts(DailyCounts, Ages),
     Events(Vec<RecordedEvent>),
     Devices(Vec<Offender>),
-    /// The losses of each device table.
+    /// For each table of failing devices, how much it has had to forget.
     Losses(Vec<Losses>),
 }
 
@@ -42,7 +43,7 @@ pub struct DailyCounts {
     missed_lockouts_until: Option<Tick>,
 }
 
-/// How far back the statistics reach by this member's knowledge.
+/// How far back the failed-bind statistics reach, as far as this member knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Extent {
@@ -55,8 +56,9 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// Returns for how long the members' answers are whole together. `None` if one is missing, or has no
-    /// extent: then only the time counts for which each has run.
+    /// Returns how far back the combined statistics of all members are complete. Returns `None` if a member is missing
+    /// or has reported no extent. In that case, each member's statistics count only for the time that it has been
+    /// running.
     pub fn of_all(extents: &[Option<Self>]) -> Option<Age> {
         let mut began = Age(0);
         let mut latest_gap = Age::FOR_EVER;
@@ -84,7 +86,7 @@ impl Gate {
         }
     }
 
-    /// Returns the time since which this process has all its counts, and knows of no gap.
+    /// Returns the time since which this process has counted failed binds without a known gap.
     pub fn counted_since(&self) -> Date {
         let stats = &self.failure_stats;
         let lost_at = stats.continuity.lock().lost_at().unwrap_or(0);
@@ -120,7 +122,8 @@ impl Gate {
         self.note_returned(returned);
     }
 
-    /// Returns the absent member processes about which the other members should be asked now.
+    /// Returns the IDs of absent member processes, if it is time to ask the other members whether those processes
+    /// handed over their statistics.
     pub fn begin_handover_inquiry(&self) -> Option<Vec<NodeId>> {
         self.failure_stats.continuity.lock().begin_inquiry(self.unix_milliseconds())
     }
@@ -150,7 +153,7 @@ impl Gate {
         parcels
     }
 
-    /// Takes back parcels that no other member could receive, so that the state file keeps their counts.
+    /// Takes back a part of the statistics that no other member could receive, so that the state file keeps its counts.
     pub fn take_back(&self, parcel: Parcel) {
         match parcel {
             Parcel::Counts(counts, _) => {
@@ -162,7 +165,8 @@ impl Gate {
         }
     }
 
-    /// Returns true if a SASL login has failed. No table of devices has it, because its name is not seen.
+    /// Returns true if a SASL login has failed. The tables of failing devices do not include it, because the proxy does
+    /// not see its user name.
     pub fn has_nameless_failures(&self) -> bool {
         self.metrics.bind_count(BindDecision::Sasl, BindResult::InvalidCredentials) > 0
     }

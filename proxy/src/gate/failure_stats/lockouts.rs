@@ -32,13 +32,15 @@ impl Gate {
     }
 
     fn account_of(&self, name: &NameKey, max_failures: u32) -> Account {
-        // A new member may refuse Alice's phone without ever having read her account.
+        // A new member may reject the old password from Alice's phone without ever having read her account, so find the
+        // account's ID without a read.
         let id = self.record_key_without_read(*name).account();
         Account { id, max_failures, is_known: id.is_some() || self.cache.shards().has_logged_in(name) }
     }
 
-    /// Returns how many failures all members have sent within the window, or `None` if the series may not have added up
-    /// at the directory.
+    /// Returns how many failed binds for this name all members have forwarded within the observation window. Returns
+    /// `None` if the directory might not have added up this series of failures, for example because a login reset its
+    /// count.
     fn sent_to_directory(&self, series: &Series, policy: &LockoutPolicy) -> Option<u32> {
         self.would_have_counted(series).then(|| self.cache.attempts_within(&series.name, policy.window, series.last))
     }
@@ -48,7 +50,8 @@ impl Gate {
         let record = self.cache.record(RecordKey::Account(account));
         // Active Directory does not count a recent former password, however often a phone sends it.
         let is_spared = record.failures().next_back().is_some_and(|(_, failed)| failed.spent == 0);
-        // A login under another name or at another member has reset the counter. The record has it one tick late.
+        // A login under another of the account's names, or at another member, has reset the directory's failure count.
+        // The account's record stores the time of that login one tick late.
         let is_reset = record.last_success().is_some_and(|at| series.first.next() < at && at <= series.last.next());
         !is_spared && !is_reset
     }
@@ -86,7 +89,7 @@ impl Gate {
         self.note(event, name);
     }
 
-    /// Notes that a password of this name was right.
+    /// Notes that a password of this name was correct.
     pub(in crate::gate) fn record_success(&self, name: &NameKey) {
         if self.failure_stats.policy.load().is_none() {
             return;

@@ -1,4 +1,4 @@
-//! What is counted for the reports: the devices that send wrong passwords, failed binds by day, and lockouts.
+//! What is counted for the reports: the devices that send incorrect passwords, failed binds by day, and lockouts.
 
 mod inheritance;
 mod lockouts;
@@ -31,21 +31,25 @@ pub use self::times::{Age, Date};
 use super::Gate;
 use crate::clock::Clock;
 
-/// All devices of a name are in the same table, so that the capacity does not depend on the number of workers.
+/// The number of tables that track failing devices. All devices of one bind name are in the same table, so that the
+/// capacity does not depend on the number of workers.
 const DEVICE_TABLES: usize = 16;
-/// Pairs of name and address. All tables together hold 10,000 phones that come through three addresses each.
+/// The capacity of one table of failing devices, in pairs of bind name and client address. All tables together hold
+/// 10,000 phones that come through three addresses each.
 const PAIRS_PER_TABLE: usize = 2_048;
-/// The maximum number of events that are listed. They fit into one reply to another member.
+/// The maximum number of events, such as prevented lockouts, that are listed individually. This many fit into one reply
+/// to another member.
 pub const MAX_EVENTS: usize = 16_384;
 
 pub(super) struct FailureStats {
-    /// One for each worker, so that they do not wait for each other.
+    /// The daily counts of failed binds, one set for each worker, so that workers do not wait for each other.
     days: Vec<Mutex<Days>>,
     inherited_days: Mutex<Days>,
     devices: [Mutex<Offenders>; DEVICE_TABLES],
     blocked: Mutex<BlockedBinds>,
     lock_sightings: Mutex<LockSightings>,
-    /// The lockouts that follow from this process's binds alone.
+    /// Detects the prevented lockouts that can be derived from this process's binds alone, without those of other
+    /// members.
     lockouts: Lockouts,
     joint_lockouts: JointLockouts,
     /// How the directory locks accounts. `None` while that is not known.
@@ -55,7 +59,7 @@ pub(super) struct FailureStats {
     custody: Mutex<Custody>,
     /// When shadow mode began, in milliseconds since 1970. `None` while no listener is in shadow mode.
     shadow_began: Mutex<Option<u64>>,
-    /// Another member has the statistics now. They stay here only for the last audit events.
+    /// True once the statistics were handed over to another member. They stay here only for the last audit events.
     is_handed_over: AtomicBool,
     /// The start of this process, in milliseconds since 1970.
     started: u64,
@@ -155,8 +159,8 @@ impl Gate {
         self.failure_stats.policy.load().as_deref().copied()
     }
 
-    /// Returns the first `limit` of the devices that are wanted. Each table is copied before `is_wanted` sees it, so that no
-    /// bind waits for a search.
+    /// Returns the first `limit` failing devices for which `is_wanted` is true. Each table is copied before it is
+    /// filtered, so that no bind waits for the table's lock meanwhile.
     pub fn devices(&self, is_wanted: impl Fn(&Offender) -> bool, limit: usize) -> Ranking {
         let now = self.time.now();
         let lists = self.failure_stats.shown_devices().iter().map(|table| {
@@ -167,7 +171,7 @@ impl Gate {
         lists.fold(Ranking::default(), Ranking::and).top(limit, now)
     }
 
-    /// Returns all devices of the names with these short hashes.
+    /// Returns all failing devices of the bind names with these short hashes.
     pub fn devices_of(&self, names: &[u32]) -> Ranking {
         let now = self.time.now();
         let lists = self.failure_stats.shown_devices().iter().enumerate().filter_map(|(at, table)| {
@@ -177,8 +181,8 @@ impl Gate {
         lists.fold(Ranking::default(), Ranking::and).top(usize::MAX, now)
     }
 
-    /// Removes the attempts whose password has since been accepted. Returns the time of the last bind among the (name,
-    /// address) pairs that were removed.
+    /// Removes from `ranking` the failed attempts whose password the directory has since accepted. Returns the time of
+    /// the last bind among the (name, address) pairs that were removed.
     pub fn drop_accepted_passwords(&self, ranking: &mut Ranking) -> Option<Tick> {
         let now = self.time.now();
         let mut dropped_until = None;
@@ -198,7 +202,7 @@ impl Gate {
         dropped_until
     }
 
-    /// Returns the failed binds that are due for an audit event, of about `limit` devices at most.
+    /// Returns the failed binds that are due for an audit event, for at most about `limit` devices.
     pub fn take_unreported(&self, interval: Duration, limit: usize) -> Vec<Attempted> {
         let (limit, now) = (limit.div_ceil(DEVICE_TABLES), self.time.now());
         let tables = self.failure_stats.devices.iter();
@@ -215,7 +219,7 @@ impl Gate {
         }
     }
 
-    /// Returns the counts from the day `first` on.
+    /// Returns the daily counts of failed binds, starting with the day `first`.
     pub fn days(&self, first: Day) -> Vec<(Day, Counts)> {
         if self.failure_stats.is_handed_over() {
             return Vec::new();
@@ -227,7 +231,8 @@ impl Gate {
         sum.since(first).collect()
     }
 
-    /// Returns the counts of the events from the day `first` on, and the latest of these events.
+    /// Returns the daily counts of events, such as prevented lockouts, starting with the day `first`, and the latest of
+    /// these events.
     pub fn events(&self, first: Day) -> (Vec<(Day, Event, u64)>, Vec<RecordedEvent>) {
         let events = self.failure_stats.events.lock();
         (events.counts(first), events.latest(first))

@@ -1,8 +1,8 @@
-//! Keeps the counts by day in the state file.
+//! Keeps the daily counts of failed binds and lockouts in the state file.
 //!
-//! A member that leaves hands its counts over, and saves them only if no other member stays. A backup of its file, or the
-//! file after a crash during the handover, still has them. So counts have an ID, and the members remember the IDs that were
-//! handed over.
+//! A member that leaves hands its daily counts over to another member, and saves them only if no other member stays.
+//! But a backup of its state file, or the file after a crash during the handover, still has them. To avoid counting
+//! them twice, counts have an ID, and the members remember the IDs that were handed over.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,22 +17,25 @@ use crate::gate::Gate;
 /// A five-minute trial a week ago must not count as a week in shadow mode. So downtime longer than this counts as a gap
 /// in the statistics.
 const MAX_PAUSE: Duration = Duration::from_secs(3_600);
-/// Enough for 30 members that each restart weekly, during the month that the counts cover.
+/// How many IDs of handed-over counts are remembered. This is enough for 30 members that each restart weekly, during
+/// the month that the counts cover.
 const MAX_HANDED_OVER: usize = 256;
 
-/// A random ID. It stays with a member's counts across restarts, until they are handed over.
+/// A random ID for a member's daily counts. It stays the same across restarts, until the counts are handed over to
+/// another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CountsId(u64);
 
-/// What a proxy keeps in its state file.
+/// The daily statistics that a proxy keeps in its state file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SavedCounts {
     counts: DailyCounts,
     since: Date,
-    /// `None` while the proxy runs, so that a crash shows as a gap.
+    /// When the proxy stopped. `None` while it runs, so that a crash shows as a gap in the statistics.
     stopped_at: Option<Date>,
-    /// The time of the write if no listener was in shadow mode. State files of builds up to 0.6.0 lack it.
+    /// When shadow mode began, or the time at which the file was written if no listener was in shadow mode. State files
+    /// of builds up to 0.6.0 lack this field.
     #[serde(default)]
     shadow_since: Date,
     /// Releases up to 0.9.0 do not write this and the next two fields.
@@ -44,10 +47,10 @@ pub struct SavedCounts {
     crashed_at: Option<Date>,
 }
 
-/// What a member tells all others after it has handed over its counts.
+/// What a leaving member tells all others after it has handed over its daily counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandedOverCounts {
-    /// The latest first.
+    /// The IDs of the counts that members have handed over, the latest first.
     ids: VecDeque<CountsId>,
     since: Option<Age>,
     crashed: Option<Age>,
@@ -55,15 +58,16 @@ pub struct HandedOverCounts {
 
 pub(super) struct Custody {
     id: CountsId,
-    /// The latest first.
+    /// The IDs of the counts that members have handed over, the latest first.
     handed_over: VecDeque<CountsId>,
-    /// The start of the counts that came from a state file, which has no devices.
+    /// The date on which the counts restored from a state file begin. The file has no per-device statistics.
     pub(super) since: Option<Date>,
     /// The time of the first start after the last crash, which lost the counts since the last write.
     crashed_at: Option<Date>,
-    /// Read from the file, and not restored yet.
+    /// The counts that were read from the state file, and not restored yet.
     saved: Option<SavedCounts>,
-    /// True once the counts of an earlier run were restored. The devices of that run are lost.
+    /// True once the counts of an earlier process were restored from the state file. Its per-device statistics are
+    /// lost.
     is_restored: bool,
 }
 
@@ -94,7 +98,8 @@ impl Custody {
 }
 
 impl Gate {
-    /// Like [`Self::extent`], for the counts, which reach further back than the devices if they come from a state file.
+    /// Like [`Self::extent`], but for the daily counts. They reach further back than the per-device statistics if they
+    /// were restored from a state file.
     pub fn extent_of_counts(&self) -> Extent {
         let mut extent = self.extent();
         let custody = self.failure_stats.custody.lock();
@@ -103,7 +108,8 @@ impl Gate {
         extent
     }
 
-    /// Returns true if this process continues the counts of an earlier run, but not its devices.
+    /// Returns true if this process has restored the daily counts of an earlier process, whose per-device statistics
+    /// are lost.
     pub fn has_restored_counts(&self) -> bool {
         self.failure_stats.custody.lock().is_restored
     }
@@ -146,7 +152,7 @@ impl Gate {
         true
     }
 
-    /// `is_final` says that the proxy has answered its last bind.
+    /// Returns the daily counts to write to the state file. `is_final` says that the proxy has answered its last bind.
     pub fn save_counts(&self, is_final: bool) -> SavedCounts {
         let (stats, now) = (&self.failure_stats, self.clock.since_1970());
         let custody = stats.custody.lock();
@@ -166,7 +172,8 @@ impl Gate {
         }
     }
 
-    /// Retires the ID of the counts if another member has taken them, and returns what the others must know.
+    /// If another member has taken over the daily counts, records their ID as handed over, chooses a new ID, and
+    /// returns what the other members must be told.
     pub fn conclude_handover(&self) -> Option<HandedOverCounts> {
         let mut custody = self.failure_stats.is_handed_over().then(|| self.failure_stats.custody.lock())?;
         let id = std::mem::replace(&mut custody.id, Custody::new().id);

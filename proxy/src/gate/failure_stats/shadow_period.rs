@@ -1,5 +1,5 @@
 //! Tracks how long shadow mode has run. A site that has enforced for a week and then tries shadow mode has a week of
-//! counts, but its "0 right passwords" cover only minutes.
+//! counts, but its report that no correct password would have been rejected covers only minutes.
 
 use super::times::Age;
 use crate::gate::Gate;
@@ -11,13 +11,13 @@ impl Gate {
         *began = if is_on { began.or(Some(self.unix_milliseconds())) } else { None };
     }
 
-    /// Returns an age of 0 if no listener is in shadow mode.
+    /// Returns how long shadow mode has been enabled, or 0 if no listener is in shadow mode.
     pub fn shadow_age(&self) -> Age {
         let now = self.unix_milliseconds();
         Age(now.saturating_sub(self.failure_stats.shadow_began.lock().unwrap_or(now)))
     }
 
-    /// Takes over the time for which another member, or the run before this one, has been in shadow mode.
+    /// Takes over the time for which another member, or this proxy before its restart, has been in shadow mode.
     pub fn inherit_shadow_age(&self, age: Age) {
         if let Some(began) = &mut *self.failure_stats.shadow_began.lock() {
             *began = self.unix_milliseconds().saturating_sub(age.0).min(*began);

@@ -1,4 +1,5 @@
-//! Queries the name servers, in order, for each candidate of a host name.
+//! Queries the name servers, in order, for each full name that a host name may stand for with the search domains (its
+//! candidates).
 //!
 //! The C library waits 5 s for a silent server, which is longer than a client waits for its connection. Here the next
 //! server is asked much sooner, but the earlier one may still answer.
@@ -13,7 +14,7 @@ use super::name_server::{NameServer, Question};
 use super::replies::{Replies, Reply};
 use super::resolv_conf::Candidate;
 
-/// How long to wait for the last name server before also trying the next candidate.
+/// How long to wait for the last name server before also trying the name in the next search domain.
 const LAST_SERVER_WAIT: Duration = Duration::from_secs(1);
 /// How long to wait for the earlier name servers after the later ones have not found the name.
 const EARLIER_SERVERS_WAIT: Duration = Duration::from_secs(2);
@@ -45,7 +46,7 @@ pub(super) async fn ask(servers: &[Arc<NameServer>], candidates: Vec<Candidate>,
     replies.borrow().conclusion()
 }
 
-/// Also returns when no query is pending any longer.
+/// Waits until records are found or `condition` holds, or until no query is pending any longer.
 async fn found_or(replies: &mut watch::Receiver<Replies>, condition: impl Fn(&Replies) -> bool) {
     let _ = replies.wait_for(|replies| replies.found().is_some() || condition(replies)).await;
 }

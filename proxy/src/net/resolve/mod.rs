@@ -74,7 +74,8 @@ impl Resolver {
         }
         let dns = self.system.dns();
         search(&dns, host, Question::Addresses, RData::ip_addr).await.or_else(|error| {
-            // The C library does not complete names for /etc/hosts. But a site may depend on it without knowing.
+            // Also look up the name with the search domains appended in /etc/hosts. The C library does not do that, but
+            // a site may depend on it without knowing.
             let completed = dns.conf.candidates(host);
             let listed = completed.iter().find_map(|candidate| hosts.addresses(&candidate.name.to_ascii()));
             listed.map(<[IpAddr]>::to_vec).ok_or(error)

@@ -26,7 +26,8 @@ use crate::net::records::Records;
 
 /// How long to wait for a server before also asking the next one. hickory repeats a datagram after 333 ms.
 const HEAD_START: Duration = Duration::from_millis(500);
-/// Slightly less than the head start, so that the server is already marked as silent when the next query is sent.
+/// A name server counts as silent after this time. It is slightly less than `HEAD_START`, so that the server is already
+/// marked when the query to the next one is sent.
 const SILENT_AFTER: Duration = Duration::from_millis(450);
 /// How long to wait for the IPv6 answer after the IPv4 answer. Some firewalls drop AAAA queries.
 const IPV6_GRACE: Duration = Duration::from_millis(250);
@@ -38,7 +39,7 @@ const MAX_LINGERING_QUESTIONS: usize = 4;
 
 #[derive(Clone, Copy)]
 pub(super) enum Question {
-    /// A and AAAA. One server answers both, because the next one may have another view of the name.
+    /// A and AAAA. One server answers both, because the next one may have different records for the name.
     Addresses,
     Services,
 }
@@ -46,7 +47,7 @@ pub(super) enum Question {
 pub(super) struct NameServer {
     pub(super) address: IpAddr,
     resolver: Result<TokioResolver, NetError>,
-    /// True if the server did not answer within its head start, and has not answered since.
+    /// True if the server did not answer before the next server was asked, and has not answered since.
     is_silent: AtomicBool,
     is_silent_for_ipv6: AtomicBool,
     lingering: Semaphore,
@@ -86,7 +87,7 @@ impl NameServer {
         }
     }
 
-    /// Returns how long to wait for this server alone.
+    /// Returns how long to wait for this server before also asking the next one.
     pub(super) fn head_start(&self) -> Duration {
         unless(&self.is_silent, HEAD_START)
     }

@@ -1,4 +1,4 @@
-//! Combines the replies of several name servers for several candidates of a name into one result.
+//! Combines into one result the replies of several name servers for a host name in several search domains.
 
 use std::net::IpAddr;
 
@@ -40,7 +40,7 @@ impl Reply {
         self.records().next().is_some()
     }
 
-    /// Returns true if it has records or says that there are none, so that the next server need not be asked.
+    /// Returns true if the reply has records or says that there are none, so that the next server need not be asked.
     fn is_definite(&self) -> bool {
         self.has_records() || (self.main == Records::Empty && self.ipv6 == Some(Records::Empty))
     }
@@ -55,7 +55,7 @@ pub(super) struct Replies {
     rows: Vec<Row>,
 }
 
-/// The replies for one candidate, in the order of the servers.
+/// The replies for one full name, in the order of the name servers.
 struct Row {
     candidate: Candidate,
     replies: Vec<Option<Reply>>,
@@ -66,7 +66,8 @@ impl Row {
         self.replies.iter().flatten().find(|reply| reply.is_definite())
     }
 
-    /// The last server is asked only when the others have failed or had their head start.
+    /// Returns whether this name has been answered. The last server is asked only when the others have failed or have
+    /// not answered in time.
     fn is_answered(&self) -> bool {
         self.definite().is_some() || self.replies.last().is_some_and(Option::is_some)
     }
@@ -113,8 +114,8 @@ impl Replies {
         usable.filter_map(|(_, row)| row.definite()).find(|reply| reply.has_records())
     }
 
-    /// Returns the records, or else the first failure. A name is absent only if the first server says so of every
-    /// candidate: a later server may be one that knows only public names.
+    /// Returns the records, or else the first failure. A name is absent only if the first server says so for every
+    /// search domain: a later server may be one that knows only public names.
     pub(super) fn conclusion(&self) -> Reply {
         if let Some(found) = self.found() {
             return found.clone();

@@ -9,22 +9,22 @@ use hickory_resolver::proto::rr::Name;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ResolvConf {
-    /// At least one.
+    /// How often a query is sent to each name server. At least one.
     pub(super) servers: Vec<IpAddr>,
     search: Vec<String>,
-    /// From `domain` or the host's name. The C library forgets it for a `search` line. A site may depend on it
-    /// without knowing, so it is tried last.
+    /// The local domain, from the `domain` line or the host's name. The C library ignores it if there is a `search`
+    /// line. A site may depend on it without knowing, so it is tried last.
     own_domain: Option<String>,
     /// A name with at least this many dots is tried as it is written before the search domains.
     ndots: usize,
     pub(super) timeout: Duration,
-    /// At least one.
+    /// How often a query is sent to each name server. At least one.
     pub(super) attempts: usize,
     pub(super) edns: bool,
     pub(super) only_tcp: bool,
 }
 
-/// A full name that a written name may stand for.
+/// A fully qualified name that a configured host name may stand for.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     pub(super) name: Name,

@@ -13,7 +13,8 @@ use super::hosts::Hosts;
 use super::name_server::NameServer;
 use super::resolv_conf::ResolvConf;
 
-/// Environment variables that count like a last line of resolv.conf with this keyword.
+/// Environment variables, each with a keyword of resolv.conf. A variable acts like a last line of that file with its
+/// keyword.
 const VARIABLES: [(&str, &str); 2] = [("LOCALDOMAIN", "search"), ("RES_OPTIONS", "options")];
 
 pub(super) struct System {
@@ -84,7 +85,8 @@ impl<T> WatchedFile<T> {
         let bytes = match fs::read(&self.path) {
             Ok(bytes) => bytes,
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => Vec::new(),
-            // For example, no file descriptor is free. The next lookup tries again.
+            // The file could not be read, for example because no file descriptor is free. Keep the last contents; the
+            // next lookup tries again.
             Err(_) => return last.as_ref().map_or_else(|| Arc::new(make("")), |(_, made)| made.clone()),
         };
         let made = Arc::new(make(&String::from_utf8_lossy(&bytes)));

@@ -110,7 +110,7 @@ impl Host {
         host
     }
 
-    /// A silent server takes longer to time out than [`TIMEOUT`].
+    /// Writes a resolv.conf that lists `servers`. With it, a silent server takes longer to time out than [`TIMEOUT`].
     fn ask(&self, servers: &[&Server], more: &str) {
         let lines: Vec<_> = servers.iter().map(|server| format!("nameserver {}", server.address)).collect();
         self.write("resolv.conf", format!("{}\ndomain .\noptions timeout:30 attempts:3\n{more}\n", lines.join("\n")));
@@ -129,7 +129,7 @@ impl Host {
 }
 
 #[tokio::test]
-async fn the_answer_of_the_first_name_server_is_final() {
+async fn the_first_name_servers_answer_is_final_even_if_it_does_not_know_the_name() {
     let (first, second) = (Server::about("dc.test.", Says::Address(FIRST)).await, Server::always(BROKEN).await);
     let host = Host::asking(&[&first, &second], "");
     assert_eq!(host.finds("dc.test").await, Ok(vec![FIRST]));

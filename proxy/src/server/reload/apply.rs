@@ -95,8 +95,9 @@ impl Reloader {
         }
     }
 
-    /// Withdraws the failures at the removed servers that have never authenticated a user. Only a reload corrects such a
-    /// mistake. DNS omits working servers all the time, and their failures are real.
+    /// Removes from the negative cache the failures at removed servers that have never authenticated a user, and so may
+    /// have been configured by mistake. This applies only to a reload: DNS omits working servers all the time, and
+    /// their failures are real.
     fn withdraw_failures_of(&self, removed: &[Arc<Target>]) {
         let gate = &self.shared.gate;
         for target in removed {

@@ -1,8 +1,8 @@
 //! Reloads the configuration at runtime.
 //!
 //! A configuration is rejected as a whole if it does not parse, refers to a missing file, or changes a field that needs
-//! a restart. The previous one stays active, and `/configz` and a metric show the error. Its certificates and keys
-//! are still renewed.
+//! a restart. The previous configuration stays active, and `/configz` and a metric show the error. The active
+//! configuration's certificates and keys are still renewed.
 //!
 //! A change of the directory servers is also rejected until one of them answers (`new_servers`).
 
@@ -38,7 +38,7 @@ use crate::worker::settings::Settings;
 /// edit, SIGHUP reloads at once.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long `bindproxy reload` waits for the verdict. The admin port ends a request after 15 s.
+/// How long `bindproxy reload` waits for the result of the reload. The admin port ends a request after 15 s.
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The maximum number of times that one reload loads the files while they keep changing.
@@ -70,7 +70,7 @@ pub struct Reloader {
 enum Cause {
     /// A changed file, or `bindproxy reload`.
     Change,
-    /// No server answered at the last attempt.
+    /// The reload is retried, because none of the new servers answered at the last attempt.
     Retry,
     /// SIGHUP or `bindproxy reload --force`, which apply the configuration without checking any server.
     Insistence(Removal),
@@ -89,7 +89,7 @@ impl Cause {
     }
 }
 
-/// One reload, with the answers that it has got so far.
+/// One reload, with the results of the server checks that it has made so far.
 struct Attempt {
     cause: Cause,
     answers: Vec<(Servers, Answer)>,
@@ -109,8 +109,8 @@ struct Seen {
 /// The configuration in use.
 struct Active {
     loaded: Loaded,
-    /// The fingerprint of the certificates, keys and other files that it names, as last read. `None` if they changed
-    /// while they were read.
+    /// The fingerprint of the certificates, keys and other files that the active configuration names, as last read.
+    /// `None` if they changed while they were read.
     fingerprint: Option<Fingerprint>,
 }
 
@@ -143,14 +143,16 @@ pub(super) enum ReloadError {
 }
 
 impl ReloadError {
-    /// Returns the message for the administrator. `waiting` are changed files that wait with the rejected change.
+    /// Returns the message for the administrator. `waiting` lists the changed files that are not applied either,
+    /// because they belong to the rejected change.
     fn explained(&self, waiting: &[PathBuf]) -> String {
         let mut text = self.to_string();
         for file in waiting {
             text.push_str(&format!("; the new contents of {} wait with this change", file.display()));
         }
         if let Self::NoServerAnswers(_) = self {
-            // The operator recognizes a waiting change by the end of this text.
+            // The Kubernetes operator recognizes by the end of this text that a change is waiting for a server to
+            // answer.
             text.push_str(&format!(
                 "; do not restart the proxy, because it would start with this change; {HOW_TO_INSIST}"
             ));
@@ -212,7 +214,8 @@ impl Reloader {
         self.settings.load().config.drain.timeout_seconds.duration()
     }
 
-    /// With `false`, a change of the servers is applied without asking them.
+    /// Sets whether a reload that changes the directory servers must wait until one of them answers. With `false`, it
+    /// is applied without checking them.
     pub fn require_directory(&self, is_required: bool) {
         self.requires_directory.store(is_required, Ordering::Relaxed);
     }
@@ -249,8 +252,9 @@ impl Reloader {
         self.reload_for(Cause::Insistence(Removal::WhenFinished)).await;
     }
 
-    /// Holds no lock while it asks servers, so that a server that hangs delays neither a correction nor DNS discovery.
-    /// The files may have changed by the time of the answer, and so they are loaded anew.
+    /// Reloads the configuration. No lock is held while new servers are checked, so that a server that hangs delays
+    /// neither a corrected configuration nor DNS discovery. The files may have changed during the check, so they are
+    /// loaded again afterwards.
     async fn reload_for(&self, cause: Cause) -> ReloadReport {
         let mut attempt = Attempt { cause, answers: Vec::new() };
         loop {
@@ -311,7 +315,7 @@ impl Reloader {
         }
     }
 
-    /// Returns true if a change of the servers has to wait for an answer.
+    /// Returns true if a change of the directory servers may be applied only after one of the new servers has answered.
     ///
     /// The health of the present servers does not matter: an outage must neither block the move to a server that works,
     /// nor let a typo in. But a proxy that has never reached a server has nothing to lose.
@@ -348,7 +352,7 @@ impl Reloader {
         let mut left = MAX_LOADS;
         loop {
             left -= 1;
-            // Taken before loading, so that the next check notices a change that comes after this one.
+            // The fingerprint of the files is taken before loading, so that the next poll notices any later change.
             let files = config::watched_files(&self.files);
             let fingerprint = Fingerprint::of(&files);
             let loaded = config::load_with(&self.files, &self.overrides);
@@ -426,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn changing_the_identity_of_a_member_needs_a_restart() {
+    fn changing_the_cluster_identity_of_a_member_needs_a_restart() {
         for (field, value, expected) in [
             ("name", json!("mail/other"), Some("cluster.name changed: that needs a restart")),
             ("address", json!("127.0.0.1:7947"), Some("cluster.address changed: that needs a restart")),

@@ -10,7 +10,7 @@ use crate::config::{self, Config, Loaded};
 use crate::server::new_servers::Servers;
 use crate::upstream::targets::Removal;
 
-/// The changed files that were not taken.
+/// The changed files that were not applied, because they must wait together with the rejected configuration.
 #[derive(Default)]
 pub(super) struct Waiting {
     /// True if the upstreams' TLS files have changed, and no server has answered with them.
@@ -20,7 +20,8 @@ pub(super) struct Waiting {
 }
 
 impl Reloader {
-    /// `rejected` is `None` if the new configuration is invalid.
+    /// Reads the files that the active configuration names again, and returns those that cannot be applied yet.
+    /// `rejected` is the rejected new configuration, or `None` if that is invalid.
     pub(super) async fn renew(&self, rejected: Option<&Loaded>, attempt: &Attempt) -> Result<Waiting, NotAsked> {
         let changed = self.active.lock().changed();
         let active = self.active.lock().loaded.clone();

@@ -72,7 +72,7 @@ impl Client {
         self.call_counting(request).await.0
     }
 
-    /// Also returns the number of entries.
+    /// Sends a request, and returns the response with the number of entries received.
     async fn call_counting(&mut self, request: Vec<u8>) -> (Response, usize) {
         self.0.send(request);
         let mut entries = 0;

@@ -129,7 +129,8 @@ impl Connection {
                 (_, Some(base)) => self.search(&site, base, &pipe, &request, &peek),
                 (None, None) => code::SUCCESS,
             };
-            // The client counts its remaining pages in the page size, which serves as the next cookie.
+            // The simulated client puts its number of remaining pages into the page size. That number also serves as
+            // the cookie for the next page.
             if let Some(remaining) = page_size(&request, &peek) {
                 controls.push(page_control(0, (remaining > 1).then_some(remaining)));
             }
@@ -176,7 +177,7 @@ impl Connection {
         code::SUCCESS
     }
 
-    /// Shows no account state, so that the negative cache works by its TTL alone.
+    /// Answers a search. The entries contain no account state, so the negative cache relies on its TTL alone.
     fn search(&self, site: &Site, base: &str, pipe: &Pipe, request: &[u8], peek: &Peek) -> u32 {
         let server = site.servers[self.number];
         let is_subtree = parts(request, peek).nth(1) != Some(&[0]);

@@ -1,4 +1,4 @@
-//! The behavior of the clients in a simulated story.
+//! The behavior of the clients in a simulated failover scenario.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Traffic {
-    /// Only phones bind.
+    /// The only binds come from phones that send an old password.
     Quiet,
     BindsFirst,
     /// Users are looked up with an anonymous search before they bind.
@@ -50,7 +50,8 @@ pub async fn log_in(member: Member, began: u64, searches_first: bool) -> (Login,
     (login, Some(client))
 }
 
-/// Keeps one connection of an application's pool searching. Returns only if the proxy invents a result.
+/// Keeps one connection of an application's pool searching. Returns only if the proxy answers with a `busy` or
+/// `unavailable` result that no server sent.
 pub async fn search_until_invented_result(member: Member) {
     loop {
         pass(2).await;

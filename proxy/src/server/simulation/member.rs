@@ -34,7 +34,8 @@ pub struct Member {
 }
 
 impl Member {
-    /// A member shares the negative cache and the leases of its `peer`, as if gossip took no time.
+    /// Starts a member. It shares the negative cache, and the coordination of identical binds, with its `peer`, as if
+    /// gossip took no time.
     pub async fn start(loaded: &Loaded, peer: Option<&Self>) -> Self {
         let metrics = Metrics::new(&["ldap".to_owned()], &[]);
         let key = HashKey::from_bytes([7; 32]);

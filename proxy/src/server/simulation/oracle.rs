@@ -12,17 +12,20 @@ use crate::codec::code;
 
 /// The documented time within which the proxy adapts to any change.
 const FAILOVER_SECONDS: u64 = 30;
-/// A server without a `contextCSN` takes over after a pause of 25 s, when a client's request has tested it.
+/// The time limit for failover to a server without a `contextCSN`. It takes over only after the other server has paused
+/// for 25 s, and a client's request has tested it.
 const LAST_RESORT_SECONDS: u64 = 45;
 /// Enough time for the health checks to detect an empty server.
 const DETECTION_SECONDS: u64 = 18;
 const UNLISTED_SECONDS: u64 = 300;
-/// A pause lasts until 25 s after the start of the last answered check, so at least this long.
+/// The proxy waits for a paused server until 25 s after the start of the last answered health check, so for at least
+/// this long.
 const PAUSE_SECONDS: u64 = 17;
 /// The members apply a change within this time of each other.
 const RELOAD_SECONDS: u64 = 3;
-/// Without the password policy control, a rejection may be that of an incomplete server, and is withdrawn at most twice.
-/// That stays below the lockout threshold of 5.
+/// How often one old password may fail at the directory without the password policy control. The rejection may then
+/// come from an incomplete server, so it is removed from the cache, at most twice. That stays below the lockout
+/// threshold of 5.
 const FAILURES_WITHOUT_CONTROL: usize = 3;
 
 #[derive(Debug)]
@@ -46,9 +49,11 @@ pub enum Violation {
 /// For how many seconds each condition has held at a server without interruption.
 #[derive(Clone, Copy, Default)]
 struct History {
-    /// The server is up and complete, and the saved files let a health check see that.
+    /// Seconds for which the server has been up and complete, and a health check with the saved configuration files
+    /// could see that.
     valid: u64,
-    /// The server is up and complete, and the active configuration lets a health check see that.
+    /// Seconds for which the server has been up and complete, and a health check with the active configuration could
+    /// see that.
     healthy: u64,
     /// The server answers rootDSE searches.
     reachable: u64,
@@ -56,10 +61,11 @@ struct History {
     in_use: u64,
     configured: u64,
     removed: u64,
-    /// DNS does not list the server. A listing that ends before every member has seen it does not reset this count.
+    /// Seconds for which DNS has not listed the server. A brief listing that not every member has seen does not reset
+    /// this count.
     unlisted: u64,
-    /// DNS does not list the server. A listing that even one member has seen resets this count, because that member's
-    /// new clients get another five minutes.
+    /// Seconds for which no member has seen the server in DNS. A listing that even one member has seen resets this
+    /// count, because that member's new clients may stay for another five minutes.
     unlisted_for_all: u64,
     within_five_minutes: u64,
     visibly_empty: u64,
@@ -98,7 +104,7 @@ pub struct Oracle {
     /// The password in the directory at the start.
     first_password: u32,
     has_edit: bool,
-    /// True once an edit may have made the service account test new servers.
+    /// True once a configuration change may have made the service account log in at new servers to test them.
     has_trial: bool,
 }
 
@@ -275,8 +281,9 @@ impl Oracle {
         Ok(())
     }
 
-    /// The preferred server has one attempt, and all others share another. A move gives the password new attempts, unless
-    /// it keeps a server that has rejected the password.
+    /// Returns how often a service account password may fail. The preferred server has one attempt, and all others
+    /// share another. Replacing the servers gives the password new attempts, unless a server that has rejected it is
+    /// kept.
     fn allowed_failures(&self, password: u32) -> usize {
         // If a reload comes before the matching password change, each member may cause its own failure, and so may the
         // check of the new servers.
@@ -298,7 +305,7 @@ impl Oracle {
     }
 
     /// Returns true if a server that has never accepted the password has rejected it, and another has accepted it. The
-    /// first looks like a standby that is behind, and gets one more attempt when the servers change.
+    /// first looks like a standby whose replication lags, and gets one more attempt when the servers change.
     fn may_be_behind(&self, password: u32) -> bool {
         let Some(accepting) = self.acceptances.get(&password) else { return false };
         self.has_changed_servers && self.rejections[&password].iter().any(|(_, server)| !accepting.contains(server))
@@ -312,8 +319,9 @@ impl Oracle {
         if slow.is_empty() {
             return Ok(());
         }
-        // A server is known to be empty only if the service account confirms it. Otherwise, it may just hide its entries,
-        // and logins may test that during a long fault, provided that the client never sees a rejection.
+        // A server is known to be empty only if the service account confirms it. Otherwise, it may just hide its
+        // entries. The proxy may then send it logins as a test during a long outage of the other servers, provided that
+        // the client never sees a rejection.
         let is_confirmed = self.can_log_in()
             && self.site.directory_password == 0
             && self.histories[server].without_base >= DETECTION_SECONDS;
@@ -376,7 +384,8 @@ impl Oracle {
         })
     }
 
-    /// Next to a server with a `contextCSN`, one without it counts as degraded.
+    /// Returns true if the server lacks a `contextCSN` while another has one. The proxy then treats it as degraded, and
+    /// uses it only as a last resort.
     fn is_last_resort(&self, server: usize) -> bool {
         !self.site.servers[server].has_context_csn && self.site.servers.iter().any(|it| it.has_context_csn)
     }

@@ -1,4 +1,4 @@
-//! A running site: its servers, its files, and its proxies.
+//! A running simulation: the directory servers, the configuration files, and the proxies.
 
 use std::cell::RefCell;
 use std::fs;

@@ -13,8 +13,8 @@ use super::site::{Condition, Data, Event, Naming, Site};
 use super::story::Story;
 
 const QUICK_SEEDS: u64 = 12;
-/// Seeds of stories with a situation that occurs only once in thousands. Their servers and clients are all of the
-/// default kind.
+/// Seeds of random scenarios with a situation that occurs only once in thousands. Their servers and clients are all of
+/// the default kind.
 const RARE_SEEDS: [u64; 7] = [
     20_270_103_711_594,
     20_270_103_201_533,
@@ -24,7 +24,7 @@ const RARE_SEEDS: [u64; 7] = [
     20_270_104_108_236,
     20_270_104_111_042,
 ];
-/// Seeds of rare stories with varied kinds of servers and clients.
+/// Seeds of rare scenarios with varied kinds of servers and clients.
 const RARE_VARIED_SEEDS: [u64; 10] = [
     20_270_105_110_667,
     20_270_105_102_688,
@@ -37,7 +37,8 @@ const RARE_VARIED_SEEDS: [u64; 10] = [
     20_270_105_305_102,
     20_270_105_403_788,
 ];
-/// Long enough for every guarantee except the five-minute limit to apply.
+/// How long a scenario continues after its last event. It is long enough for every failover guarantee to apply, except
+/// the five-minute limit for leaving a removed server.
 const SETTLING_SECONDS: u64 = 40;
 const THREADS: usize = 2;
 
@@ -45,7 +46,7 @@ fn number(variable: &str) -> Option<u64> {
     std::env::var(format!("BINDPROXY_SIMULATION_{variable}")).ok().map(|text| text.parse().unwrap())
 }
 
-/// Plays all stories, each of which has a label, and reports every violation and the trace of the first.
+/// Plays all labeled scenarios. Reports every violated guarantee, and the trace of the first scenario that failed.
 fn play_all(stories: &[(String, Story)]) {
     let failures = parking_lot::Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -97,7 +98,7 @@ fn is_edit(event: &Event) -> bool {
 }
 
 #[test]
-fn guarantees_hold_for_each_event_while_another_server_is_empty() {
+fn failover_guarantees_hold_for_each_simulated_event_while_one_server_is_empty() {
     for naming in [Own, SharedName] {
         enumerate(&Site::of(&[naming; 2]).after(Event::Holds(1, Data::Empty)), BindsFirst, 1, |_| true);
     }
@@ -106,29 +107,29 @@ fn guarantees_hold_for_each_event_while_another_server_is_empty() {
 }
 
 #[test]
-fn guarantees_hold_while_dns_omits_servers() {
+fn failover_guarantees_hold_while_dns_omits_servers() {
     enumerate(&Site::of(&[Discovered; 2]), BindsFirst, 2, |it| is_edit(it) || matches!(it, Event::Becomes(0, _)));
 }
 
 #[test]
-fn guarantees_hold_while_dns_rotates_quiet_servers() {
+fn failover_guarantees_hold_while_dns_rotates_servers_that_get_almost_no_traffic() {
     enumerate(&Site::of(&[Discovered; 2]), Quiet, 3, is_edit);
 }
 
 #[test]
-fn guarantees_hold_for_moves_to_a_server_without_anonymous_access() {
+fn failover_guarantees_hold_for_moves_to_a_server_without_anonymous_access() {
     let site = Site::of(&[Own; 2]).with_service_account().after(Event::CloseToAnonymous(1));
     enumerate(&site, BindsFirst, 2, |it| is_edit(it) || *it == Event::Becomes(0, Condition::Refusing));
 }
 
 #[test]
-fn guarantees_hold_for_edits_with_a_rejected_service_account_password() {
+fn failover_guarantees_hold_for_server_list_edits_while_the_service_account_password_is_rejected() {
     let site = Site { members: 2, ..Site::of(&[Own; 3]) }.with_service_account().after(Event::ChangePassword);
     enumerate(&site, Quiet, 2, is_edit);
 }
 
 #[test]
-fn guarantees_hold_for_each_fault_with_a_standby_of_another_kind() {
+fn failover_guarantees_hold_for_each_primary_failure_if_the_standby_lacks_context_csn_and_ppolicy() {
     let site = Site::of(&[Own; 2]).after(Event::LacksContextCsn(1)).after(Event::LacksPolicyControl(1));
     let mut stories = Vec::new();
     for fault in [Condition::Refusing, Condition::Silent, Condition::Stalled, Condition::Busy] {
@@ -200,7 +201,7 @@ fn with_variety(mut story: Story, rng: &mut ChaCha8Rng) -> Story {
     story
 }
 
-/// Recoveries are more likely than faults, or most stories would end with no working server.
+/// Recoveries are more likely than faults, or most scenarios would end with no working server.
 fn weight(event: &Event) -> u32 {
     match event {
         Event::Becomes(_, Condition::Up) => 8,
@@ -218,7 +219,7 @@ fn play_seeds(seeds: impl Iterator<Item = u64>) {
 }
 
 #[test]
-fn guarantees_hold_for_seeded_stories() {
+fn failover_guarantees_hold_for_random_scenarios_generated_from_seeds() {
     let first = number("SEED").or(number("FIRST")).unwrap_or(0);
     let count = number("SEED").map_or(number("SEEDS").unwrap_or(QUICK_SEEDS), |_| 1);
     play_seeds(first..first + count);
@@ -229,7 +230,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn guarantees_hold_for_the_other_fixed_seeds() {
+    fn failover_guarantees_hold_for_more_random_scenarios_including_seeds_of_rare_situations() {
         play_seeds((QUICK_SEEDS..30).chain(RARE_SEEDS).chain(RARE_VARIED_SEEDS));
     }
 }

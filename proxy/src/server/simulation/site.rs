@@ -206,7 +206,8 @@ impl Site {
         if self.has_priorities { server.try_into().unwrap() } else { 0 }
     }
 
-    /// `Affinity` spreads the binds without random numbers, so that a seed replays its run.
+    /// Returns the proxy's configuration. The `Affinity` strategy spreads the binds without random numbers, so that the
+    /// same seed always gives the same run.
     pub fn configuration(&self) -> String {
         let strategy = if self.has_priorities { "Priority" } else { "Affinity" };
         let sharing = if self.shares_connections { "SameCredentials" } else { "WhenNeeded" };

@@ -22,9 +22,9 @@ const POOL_CONNECTIONS: usize = 3;
 pub struct Story {
     pub site: Site,
     pub traffic: Traffic,
-    /// True if further phones begin to send an old password, so that some first fail during a fault.
+    /// True if further phones begin to send an old password, so that some first fail while a server is failing.
     pub has_new_phones: bool,
-    /// Shifts the events against the health checks, so that some interrupt a check.
+    /// Shifts the time of the events relative to the health checks, so that some events interrupt a check.
     pub offset_milliseconds: u64,
     /// Each event with the seconds that follow it.
     pub steps: Vec<(Event, u64)>,

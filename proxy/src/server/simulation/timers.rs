@@ -1,4 +1,5 @@
-//! The time limits of removed, unlisted, and stalled servers, and the repeated check of a waiting change.
+//! Tests the time limits for servers that are removed, missing from DNS, or stalled, and the repeated server check of a
+//! pending reload.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -26,7 +27,7 @@ async fn log_in(run: &Run, member: usize, server: usize) -> Client {
 }
 
 #[test]
-fn clients_leave_a_server_that_has_been_unlisted_for_five_minutes_without_interruption() {
+fn clients_leave_a_server_that_dns_has_not_listed_for_five_minutes_without_interruption() {
     simulate(Site::of(&[Discovered; 2]), async |run| {
         let mut client = log_in(run, 0, 0).await;
         for (event, seconds) in [(Omit(0), 280), (List(0), 10), (Omit(0), 299)] {
@@ -68,7 +69,8 @@ impl Work {
     }
 }
 
-/// Removes the server after the first step, and asserts how many steps succeed for each kind of work.
+/// Removes the server after the first step of a paged search or a transaction, and asserts how many steps succeed in
+/// each case.
 fn expect_steps_at_removed_server(steps: u8, pause_seconds: u64, expected: u8) {
     for work in [Work::Search, Work::SharedSearch, Work::AnonymousSearch, Work::Transaction] {
         let site = Site { shares_connections: work == Work::SharedSearch, ..Site::of(&[Own; 2]) };
@@ -98,12 +100,12 @@ fn a_paged_search_or_transaction_finishes_at_a_removed_server() {
 }
 
 #[test]
-fn a_paged_search_or_transaction_ends_after_30_seconds_without_progress() {
+fn a_paged_search_or_transaction_at_a_removed_server_ends_after_30_seconds_without_progress() {
     expect_steps_at_removed_server(4, 32, 1);
 }
 
 #[test]
-fn a_paged_search_or_transaction_ends_five_minutes_after_the_removal() {
+fn a_paged_search_or_transaction_ends_five_minutes_after_its_server_was_removed() {
     expect_steps_at_removed_server(100, 20, 16);
 }
 
@@ -164,7 +166,7 @@ fn a_standby_without_a_context_csn_takes_over_with_soft_lockout() {
 }
 
 #[test]
-fn a_partial_copy_rejects_no_correct_password_while_the_primary_stalls() {
+fn a_partly_replicated_standby_causes_no_rejection_of_a_correct_password_while_the_primary_stalls() {
     simulate(Site::of(&[Own; 2]).after(Holds(1, Data::Partial)), async |run| {
         stall_primary(run).await;
         assert_eq!(run.members[0].connect().bind(FIRST_USER, CORRECT).await, Success(1));
@@ -194,7 +196,7 @@ fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty(
 }
 
 #[test]
-fn stale_data_from_a_silent_server_makes_no_other_look_empty_after_access_rules_change() {
+fn old_check_results_of_a_silent_server_make_no_other_look_empty_after_access_rules_change() {
     simulate(Site::of(&[Own; 3]), async |run| {
         for (event, seconds) in [(Becomes(2, Silent), 60), (CloseToAnonymous(0), 7), (CloseToAnonymous(1), 30)] {
             pass(10).await;
@@ -234,7 +236,7 @@ fn a_discovered_server_stays_down_when_its_upstream_is_renamed() {
 }
 
 #[test]
-fn clients_leave_a_frozen_unlisted_server_even_without_health_checks() {
+fn clients_leave_a_frozen_server_that_dns_no_longer_lists_even_without_health_checks() {
     simulate(Site { has_health_checks: false, ..Site::of(&[Discovered; 2]) }, async |run| {
         let client = log_in(run, 0, 0).await;
         run.apply(Omit(0));
@@ -270,7 +272,7 @@ fn an_anonymous_search_succeeds_on_an_idle_high_latency_connection_that_needs_no
 }
 
 #[test]
-fn the_port_closes_when_a_client_finds_no_server_and_reopens_within_a_second_of_recovery() {
+fn the_listener_closes_when_a_client_finds_no_server_and_reopens_within_a_second_of_recovery() {
     simulate(Site::of(&[Own; 2]), async |run| {
         log_in(run, 0, 0).await;
         run.apply(Becomes(0, Refusing));
@@ -316,7 +318,7 @@ fn a_login_survives_a_server_pause_while_another_address_never_answers() {
 }
 
 #[test]
-fn the_port_reopens_when_the_last_of_many_addresses_returns() {
+fn the_listener_reopens_when_only_the_last_of_a_servers_many_addresses_recovers() {
     let site = (0..6).fold(Site::of(&[SharedName; 6]), |site, server| site.after(Becomes(server, Refusing)));
     simulate(site, async |run| {
         pass(20).await;
@@ -328,7 +330,7 @@ fn the_port_reopens_when_the_last_of_many_addresses_returns() {
 }
 
 #[test]
-fn the_port_stays_open_while_a_server_at_its_limit_serves_an_open_connection() {
+fn the_listener_stays_open_while_a_server_at_its_connection_limit_serves_an_existing_connection() {
     for (has_health_checks, stays_connected) in [(true, false), (true, true), (false, true)] {
         simulate(Site { has_health_checks, ..Site::of(&[Own]) }, async |run| {
             let _client = Some(log_in(run, 0, 0).await).filter(|_| stays_connected);
@@ -345,7 +347,7 @@ fn the_port_stays_open_while_a_server_at_its_limit_serves_an_open_connection() {
 }
 
 #[test]
-fn a_standby_is_not_tested_while_no_request_has_failed_at_the_primary() {
+fn no_search_goes_to_a_standby_without_a_context_csn_until_a_request_has_failed_at_the_primary() {
     simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)), async |run| {
         pass(20).await;
         run.apply(Becomes(0, Stalled));
@@ -360,7 +362,7 @@ fn a_standby_is_not_tested_while_no_request_has_failed_at_the_primary() {
 }
 
 #[test]
-fn the_port_reopens_for_a_server_that_is_too_slow_for_the_checks() {
+fn the_listener_reopens_for_a_server_that_works_but_is_too_slow_for_the_health_checks() {
     for has_health_checks in [true, false] {
         let site = Site { has_health_checks, latency_milliseconds: 4_000, ..Site::of(&[Own]) };
         simulate(site.after(Becomes(0, Refusing)), async |run| {
@@ -398,7 +400,7 @@ fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays_connec
 }
 
 #[test]
-fn an_empty_result_of_a_standby_is_withheld_until_a_search_finds_an_entry() {
+fn an_empty_result_from_a_possibly_incomplete_standby_is_withheld_until_a_search_finds_an_entry() {
     for (data, expected) in [(Data::Partial, Response::Disconnected), (Data::Complete, Response::Error(NO_SUCH_OBJECT))]
     {
         simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)).after(Holds(1, data)), async |run| {
@@ -437,7 +439,7 @@ async fn begin_move(run: &mut Run) {
 }
 
 #[test]
-fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_reload_is_pending() {
+fn an_incorrect_service_account_password_fails_once_in_the_cluster_however_long_a_reload_is_pending() {
     simulate(before_move(), async |run| {
         begin_move(run).await;
         run.apply(ChangePassword);
@@ -453,7 +455,7 @@ fn an_incorrect_password_fails_once_in_the_cluster_however_long_a_reload_is_pend
 }
 
 #[test]
-fn a_rejected_password_is_not_tried_again_when_the_new_server_allows_anonymous_reads() {
+fn a_rejected_service_account_password_is_not_retried_when_the_new_server_allows_anonymous_reads() {
     simulate(Site { members: 1, ..before_move() }, async |run| {
         run.apply(ChangePassword);
         run.apply(Becomes(0, Refusing));
@@ -473,7 +475,7 @@ fn a_rejected_password_is_not_tried_again_when_the_new_server_allows_anonymous_r
 }
 
 #[test]
-fn a_move_to_empty_servers_waits_for_their_data_even_if_all_servers_hide_their_entries() {
+fn a_reload_to_empty_servers_waits_for_their_data_even_if_all_servers_hide_their_entries() {
     let events = [CloseToAnonymous(0), Holds(1, Data::Empty), Holds(2, Data::Empty)];
     simulate(events.into_iter().fold(before_move(), Site::after), async |run| {
         begin_move(run).await;
@@ -486,7 +488,7 @@ fn a_move_to_empty_servers_waits_for_their_data_even_if_all_servers_hide_their_e
 }
 
 #[test]
-fn a_failed_first_check_is_repeated_after_a_second() {
+fn a_failed_first_health_check_is_repeated_after_a_second() {
     simulate(Site::of(&[Own]).after(Becomes(0, Refusing)), async |run| {
         run.apply(Becomes(0, Up));
         pass(1).await;

@@ -1,4 +1,5 @@
-//! Spaces out the attempts to take over a state file, because each of them reads the whole file. Pure.
+//! Spaces out the attempts to open a state file that could not be used, because each of them reads the whole file.
+//! Pure.
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_delay_doubles_up_to_a_minute() {
+    fn the_delay_between_attempts_to_read_the_state_file_doubles_up_to_a_minute() {
         let start = Instant::now();
         let mut backoff = Backoff::default();
         let mut attempts = Vec::new();

@@ -24,18 +24,21 @@ use crate::gate::SavedCounts;
 const HEADER: &[u8] = b"bindproxy state 1\n";
 const BEFORE_VERSION: &[u8] = b"bindproxy state ";
 const CONTEXT: &str = "bindproxy 2026 failed-bind cache: state file";
-/// Kind and flags of a frame of facts, with which every file begins.
+/// Kind and flags of a frame of facts (cache records, such as failed binds). The contents of every file begin with one.
 const FACTS: [u8; 2] = [0x03, 0];
-/// Kind and flags of the frame with the sample. Releases that do not know the kind skip it.
+/// Kind and flags of the frame with the hashes of a fixed sample login, which reveal a change in hashing. Releases that
+/// do not know this kind skip it.
 const SAMPLE: [u8; 2] = [0xFF, 0];
-/// Kind and flags of the frame with the host's time, and a byte that is 1 in the file of a member. Files of builds up to
-/// 0.2.0 lack it. They were written only without a cluster, where the time of the facts is the host's.
+/// Kind and flags of the frame that holds the host's time, and a byte that is 1 if a cluster member wrote the file.
+/// Files of builds up to 0.2.0 lack this frame. They were written only without a cluster, where the cache records use
+/// the host's time.
 const HOST_CLOCK: [u8; 2] = [0xFE, 0];
-/// Kind and flags of the frame with the counts by day, as JSON. Files of builds up to 0.5.0 lack it.
+/// Kind and flags of the frame with the daily statistics, as JSON. Files of builds up to 0.5.0 lack it.
 const COUNTS: [u8; 2] = [0xFD, 0];
-/// Kind and flags of the empty frame in a file without secrets, whose failures were all repeated by a device.
+/// Kind and flags of the empty frame that marks a file without hashes of known-good passwords. Such a file has only the
+/// failures that a device has repeated.
 const WITHOUT_SECRETS: [u8; 2] = [0xFC, 0];
-/// The number of facts in one part when a file is read. The part's buffer is large enough for glibc to return it to the
+/// A file is read in parts of this many cache records. The part's buffer is large enough for glibc to return it to the
 /// system when it is freed.
 const FACTS_PER_PART: usize = 32_768;
 /// If the host's clock was set back by more than this, the age of the file cannot be determined.
@@ -85,11 +88,11 @@ pub enum SealError {
     Io(#[from] io::Error),
 }
 
-/// Which facts a file has.
+/// Which cache records a state file contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Extent {
     Complete,
-    /// Only the facts that [`bindproxy_core::store::BindCache::without_secrets`] keeps.
+    /// Only the cache records that [`bindproxy_core::store::BindCache::without_secrets`] keeps.
     WithoutSecrets,
 }
 
@@ -100,7 +103,7 @@ pub(super) struct Contents {
     pub(super) nonce: [u8; NONCE_LEN],
 }
 
-/// Returns the contents of a file with these facts.
+/// Returns the encrypted contents of a state file with these cache records.
 pub fn seal(saved: &Saved, key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Result<Vec<u8>, SealError> {
     let mut file = Vec::new();
     write([saved], Extent::Complete, || None, key, nonce, &mut file).map(|()| file)
@@ -132,7 +135,7 @@ pub(super) fn write(
     Ok(out.finish()?)
 }
 
-/// There is one frame even without facts, because it carries the time at which the file was written.
+/// There is one frame even without any cache records, because it carries the time at which the file was written.
 fn write_facts(mut rest: &[Fact], at: Tick, out: &mut Encrypting<impl Write>) -> Result<(), SealError> {
     let mut frame = Vec::new();
     loop {
@@ -164,7 +167,7 @@ fn joined(SavedFile { mut saved, more, repeated: _ }: SavedFile) -> Saved {
     saved
 }
 
-/// Like [`open`]. It frees `sealed_file` before it decodes the facts.
+/// Like [`open`]. It frees `sealed_file` before it decodes the cache records.
 pub(super) fn read(sealed_file: impl AsRef<[u8]>, keys: &[&[u8; 32]], host_time: Tick) -> Result<Contents, Unreadable> {
     let contents = sealed_file.as_ref();
     let rest = contents.strip_prefix(HEADER).ok_or_else(|| other_header(contents))?;
@@ -238,7 +241,8 @@ fn read_host_clock(body: &[u8]) -> Option<(Tick, Role)> {
 }
 
 /// Returns a frame with the hashes of a fixed login. It shows whether the version that wrote a file hashed names and
-/// passwords as this one does. If not, its facts would seem to be restored, but would never match a bind.
+/// passwords as this one does. If not, the file's cache records would seem to be restored, but would never match a
+/// bind.
 fn sample(key: &[u8; 32]) -> Vec<u8> {
     let keys = Keys::new(&HashKey::from_bytes(*key), None, true);
     let logins = [LdapVersion::V2, LdapVersion::V3].map(|version| keys.credential(version, b"UID=a, dc=b", b"c"));
@@ -259,9 +263,9 @@ fn other_header(contents: &[u8]) -> Unreadable {
 /// Determines how a file that fails its authentication is damaged, or returns `None` if it was written with another
 /// key.
 ///
-/// The format does not name its key. But the cipher is a stream cipher, so encrypting again yields the plain text, and
-/// only the right key makes that begin like a frame of facts. That text is not authenticated, so only the frame lengths
-/// are used.
+/// The file does not name its key. But the cipher is a stream cipher, so encrypting again yields the plain text, and
+/// only with the correct key does that text begin with a valid frame header. The text is not authenticated, so only the
+/// frame lengths are used.
 fn damage(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Unreadable> {
     let mut plain = sealed.to_vec();
     let _tag = encrypt(&mut plain, key, nonce)?;
@@ -275,7 +279,7 @@ fn damage(sealed: &[u8], key: &[u8; 32], nonce: [u8; NONCE_LEN]) -> Option<Unrea
         let Ok(Some(length)) = wire::frame_length(rest) else { return Some(Unreadable::Damaged) };
         rest = rest.get(length..).unwrap_or_default();
     }
-    // What is left has the length of a tag, but may be the beginning of another frame.
+    // The remaining bytes have the length of an authentication tag, but may be the beginning of another frame.
     let is_whole = rest.len() == MAX_TAG_LEN && wire::frame_length(rest).is_err();
     Some(if is_whole { Unreadable::Damaged } else { Unreadable::Truncated })
 }

@@ -2,8 +2,8 @@
 //!
 //! The file on the disk has no hash of a known-good password. The complete state is in a copy in memory.
 //!
-//! A single proxy restores the file at once. A member hands it to its node, which restores it when it joins. The file also
-//! has the counts by day.
+//! A single proxy restores the file at once. A cluster member restores it when it joins the cluster. The file also has
+//! the daily statistics.
 
 mod backoff;
 mod encrypt;
@@ -35,7 +35,8 @@ use crate::worker::settings::Settings;
 
 /// The shortest time between two writes.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// How often the file is written if it lacks only logins with passwords that it already has.
+/// How often the file is written if the only unsaved changes are repeated logins with passwords that are already
+/// known-good.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause after a write is at least this many times as long as the write took, so that saving a large cache uses at
 /// most 2% of the time.
@@ -71,7 +72,7 @@ pub(super) struct StateFile {
 /// A path that may be written, because what was there has been read or set aside.
 struct TakenOver {
     path: PathBuf,
-    /// Files that were set aside once, and could be read now.
+    /// State files that were once renamed as unusable, and could be read now.
     restored: Vec<PathBuf>,
     /// The contents of the files that were read, until they are restored. That of `path` comes first.
     saved: Vec<SavedFile>,
@@ -82,7 +83,7 @@ struct TakenOver {
 }
 
 impl StateFile {
-    /// Reads the file. One that cannot be used is set aside, and the proxy starts without it.
+    /// Reads the state file. If it cannot be used, it is renamed, and the proxy starts without it.
     ///
     /// Returns what a member must restore when it joins.
     pub(super) fn open(
@@ -93,14 +94,15 @@ impl StateFile {
     ) -> (Arc<Self>, Vec<Restorable>) {
         let file = Arc::new(Self { role, gate, status, taken_over: Mutex::default() });
         file.update(cache, Urgency::Change);
-        // Restore the counts only at startup. Otherwise, a reload that returns to an earlier path would add this run's
-        // own counts.
+        // Restore the daily statistics only at startup. Otherwise, a reload that returns to an earlier path would add
+        // this run's own counts.
         let counts = file.taken_over.lock().as_mut().and_then(|taken| taken.counts.take());
         if let Some(counts) = counts {
             file.gate.hold_saved_counts(counts);
         }
         if role == Role::Single && file.gate.restore_counts(false) {
-            // The file still says that its counts are final. After a crash, the next run would treat them as complete.
+            // The file still says that its daily statistics were saved at a clean shutdown. Rewrite it now, or after a
+            // crash the next run would treat them as complete.
             file.write_counts(cache, false);
         }
         let saved = file.taken_over.lock().as_mut().map(|taken| std::mem::take(&mut taken.saved)).unwrap_or_default();
@@ -115,7 +117,8 @@ impl StateFile {
     /// Writes the file for the last time.
     pub(super) fn close(&self, cache: &Cache) {
         if self.role == Role::Member {
-            // The cluster's time and the host's may have drifted apart since the last write.
+            // Write even if the cache is unchanged, because the cluster's clock and the host's may have drifted apart
+            // since the last write.
             self.gate.mark_dirty();
         }
         self.update(cache, Urgency::Refresh);
@@ -124,7 +127,8 @@ impl StateFile {
         }
     }
 
-    /// Writes the file only to update its counts. It lacks no failed bind, so a write error harms no account.
+    /// Writes the file only to update its daily statistics. The file already has all failed binds, so a write error
+    /// harms no account.
     fn write_counts(&self, cache: &Cache, is_final: bool) {
         let mut taken_over = self.taken_over.lock();
         if let (Some(taken), Some(key_file)) = (taken_over.as_mut(), &cache.key_file)
@@ -138,7 +142,7 @@ impl StateFile {
         }
     }
 
-    /// Writes the file whenever something was learned, until the task is aborted.
+    /// Writes the file whenever the negative cache has changed, until the task is aborted.
     #[expect(
         clippy::disallowed_methods,
         reason = "the control thread owns no sessions, and a large store takes a while"
@@ -182,8 +186,8 @@ impl StateFile {
                 written_at = Instant::now();
             }
             pause = match taken {
-                // After a refresh, which is rare anyway, or a pass that wrote nothing, use the minimum pause, so that
-                // saving a new failure is not delayed.
+                // Use the minimum pause after a write that saved only repeated logins, which is rare anyway, or after a
+                // pass that wrote nothing. Saving a new failure is then not delayed.
                 Some(Urgency::Refresh) | None => MIN_WRITE_INTERVAL,
                 Some(Urgency::Change) => MIN_WRITE_INTERVAL.max(began.elapsed() * PAUSE_PER_WRITE_TIME),
             };
@@ -214,7 +218,8 @@ impl StateFile {
                 None => taken_over.insert(self.take_over(path, key_file, cache.previous_key_file.as_deref())?),
             };
             if self.is_joining() {
-                // The store does not have the file's facts yet, so a write would lose them.
+                // The member is still joining, so the negative cache does not have the file's records yet, and a write
+                // would lose them.
                 return Ok(());
             }
             taken.saved.drain(..).for_each(|saved| self.restore(saved));
@@ -245,7 +250,7 @@ impl StateFile {
         }
     }
 
-    /// Reads the file at `path`, and those that were set aside before and can be read now.
+    /// Reads the file at `path`, and the state files that were renamed as unusable before and can be read now.
     fn take_over(&self, path: &Path, key_file: &Path, previous: Option<&Path>) -> Result<TakenOver, WriteError> {
         let keys = [Some(key_file), previous].into_iter().flatten().map(read_key).collect::<Result<Vec<_>, _>>()?;
         let keys: Vec<_> = keys.iter().map(HashKey::expose).collect();
@@ -258,7 +263,7 @@ impl StateFile {
             unread: Vec::new(),
         };
         let earlier = files::set_aside_before(path);
-        // The file may be sealed with the previous key, which is about to be removed.
+        // The file may be encrypted with the previous hashing key, which is about to be removed.
         if previous.is_some() || files::restored_copy(path).exists() {
             self.gate.mark_dirty();
         }
@@ -309,7 +314,8 @@ impl StateFile {
         Ok(contents)
     }
 
-    /// Returns the facts of the file's copy in memory if it has one, and otherwise the facts of the file itself.
+    /// Returns the cache records from the file's complete copy in memory if there is one, and otherwise those of the
+    /// file itself.
     fn completed(&self, contents: Contents, memory: Option<&MemoryFolder>, keys: &[&[u8; 32]]) -> SavedFile {
         let Contents { file, counts: _, extent, nonce } = contents;
         if extent == Extent::Complete {
@@ -357,7 +363,8 @@ impl StateFile {
         let fill = |file: &File| format::write(reduced, Extent::WithoutSecrets, counts, key.expose(), nonce, file);
         files::replace(&taken.path, fill).inspect_err(|_| drop(copy.as_ref().map(std::fs::remove_file)))?;
         if let Ok(folder) = memory {
-            // A file that was set aside may be read again, with the right key.
+            // Keep the in-memory copies of files that were renamed as unusable, because those may be read later with
+            // the correct key.
             let unread = taken.unread.iter().map(|file| PathBuf::from(&file.kept_as));
             folder.discard_except(&unread.chain([taken.path.clone()]).collect::<Vec<_>>());
         }

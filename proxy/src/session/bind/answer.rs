@@ -14,12 +14,12 @@ pub(super) struct Answer {
     pub(super) verdict: Option<Verdict>,
     /// The configured name of the server that answered.
     pub(super) upstream: Arc<str>,
-    /// `None` for a success.
+    /// The server and address that rejected the bind. `None` for a success.
     pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
     pub(super) account: Account,
     pub(super) has_policy_control: bool,
-    /// The number of this bind among those of the worker. A client shares only connections that logged in no earlier
-    /// than it did.
+    /// The sequence number of this bind on its worker. A client shares only connections that logged in no earlier than
+    /// it did.
     pub(super) serial: Serial,
 }
 
@@ -35,7 +35,7 @@ impl Answer {
 pub(super) enum Account {
     /// Nothing suggests that the server lacks the account.
     Assumed,
-    /// The server may be incomplete, but it has this account.
+    /// The server may be only partly replicated, but it has shown that it has this account.
     Shown,
     InDoubt,
 }

@@ -41,8 +41,8 @@ impl BindExchange<'_> {
         self.session.link.own().ok_or_else(|| CheckoutError::Unavailable.into())
     }
 
-    /// Lets the bind, and the reads of its account, use new connections. A session keeps a connection with an
-    /// unfinished paged search, because the client may ask for the next page after its bind.
+    /// Makes the bind, and the reads of its account, use newly opened connections instead of pooled ones. A session
+    /// keeps a connection with an unfinished paged search, because the client may ask for the next page after its bind.
     #[cold]
     pub(super) fn insist_on_new_connection(&mut self) {
         self.needs_new_connection = true;

@@ -75,7 +75,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             let pins_accounts = |_: &_| worker.with_settings(|settings| settings.targets.pins_accounts());
             self.exchange.pinned_account =
                 self.attempt.flow.account_to_pin().filter(pins_accounts).map(NameHash::of_account);
-            // The rare steps are boxed, because they would enlarge the state of every login.
+            // The rare steps are boxed, because they would enlarge the future of every login.
             let happened = match step {
                 Step::AwaitIdentical(ticket) => {
                     Box::pin(await_equal(ticket, self.exchange.session.prepare_to_wait())).await
@@ -106,8 +106,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 }
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
-                    // Clients retry a bind that gets no answer, which is safe only if the cache keeps the retry from
-                    // the directory.
+                    // Clients retry a bind that gets no answer. That is safe only if the failure is cached, so that the
+                    // retry does not reach the directory.
                     let is_cached =
                         outcome.would_be_refused.is_none() && outcome.answer.is_some_and(|(_, class)| class.is_wrong());
                     return match self.answer.take() {
@@ -160,9 +160,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// Sends the rejection to the client before the account is read again, if the service account's login for that read
     /// is slow. Only the next attempt for the account has to wait for the read.
     ///
-    /// That attempt cannot wait if the name's account is not known yet. A client that tries another of the account's
-    /// names would overtake the read, and its old password would fail a second time. A name without an account is
-    /// answered early too, so that it takes as long.
+    /// If the account behind the bind name is not known yet, the next attempt cannot be made to wait for the read. A
+    /// client that tries another of the account's names would then overtake the read, and its old password would fail a
+    /// second time. A name without an account is answered early too, so that its response time is the same.
     async fn send_refusal_early(&mut self) {
         let Some((answer, _)) = &mut self.answer else { return };
         let (gate, name) = (&self.exchange.session.worker.shared.gate, self.attempt.flow.credential().name);
@@ -179,8 +179,9 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
 
     fn take_answer(&mut self, answer: Result<Answer, Unanswered>) -> Outcome {
         let Ok(answer) = answer.map_err(|error| self.unanswered = Some(error)) else { return Outcome::Fault };
-        // The flow learns of a refusal only after another read, so tell the login queue now. Otherwise it could start a
-        // burst of logins with the same password meanwhile, and each would count as a failure at the directory.
+        // The decision flow learns of a rejection only after another account read, so tell the account's login queue
+        // now. Otherwise the queue could release many logins with the same password meanwhile, and each would count as
+        // a failure at the directory.
         if let Some(slot) = self.slot.as_ref().filter(|_| answer.refused_at.is_some()) {
             slot.refused(self.exchange.session.worker.now());
         }
@@ -239,14 +240,14 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
     }
 
-    /// Reports a refusal that may be the server's fault and not the client's: the server did not show that it has the
-    /// account, as an empty replica would not, or it refused a password that was right before.
+    /// Reports a rejection that may be the server's fault and not the client's: the server did not show that it has the
+    /// account, as an empty replica would not, or it rejected a password that was correct before.
     fn report_suspicious_refusal(&mut self) {
         let Some((Answer { refused_at: Some((target, address)), account, .. }, _)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
-            // Such a server belongs to this directory and has counted the failure. If each member withdrew the cached
-            // failure when it removes the server, an old password would fail again through the members that reload
-            // later.
+            // A server that has shown the entry and has accepted the service account belongs to this directory, and has
+            // counted the failure. If each member dropped the cached failure when it removes the server, an old
+            // password would fail again through the members that reload later.
             let has_counted = failure.shows_entry()
                 && self.exchange.session.worker.with_settings(|settings| {
                     settings
@@ -264,7 +265,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
         let cache = worker.shared.gate.cache();
-        // A new connection would slow the next guess down, and so reveal that this one was correct.
+        // Do not replace the connection if the client must not learn that its password was correct. A new connection
+        // would slow the next guess down, and so reveal it.
         let is_hidden = self.attempt.flow.hides_correct_password() || self.is_locked_or_disabled;
         if !is_hidden && cache.shards().was_right(self.attempt.flow.credential()) {
             worker.pool.routing.report_good_password_refused(target, address, request, cache.suspects(&target.name));
@@ -302,8 +304,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
         let failed = match reason {
             _ if flow.was_throttled() => Failed::Throttled(password),
-            // The identical bind that this one waited for has already counted the password, and the directory may not
-            // have found the password incorrect.
+            // The identical bind that this one waited for has already been counted in the device statistics, and the
+            // directory may not have found the password incorrect.
             RefusalReason::Coalesced => Failed::Here(PasswordCounter::NONE),
             _ => Failed::Here(password),
         };

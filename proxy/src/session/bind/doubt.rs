@@ -1,9 +1,9 @@
 //! Examines the answer of a server that may be empty or incomplete.
 //!
 //! A server that lacks an account rejects its correct password too, so the client must not see that rejection. But a
-//! server that has the account has counted the failure, and would lock the account if the bind were forwarded again.
-//! So unless the server shows the account, the rejection is cached as *unconfirmed*, and neither this bind nor its
-//! repetitions get an answer. The failure is withdrawn when a complete server can take the bind.
+//! server that has the account has counted the failure, and would lock the account if the bind were forwarded again. So
+//! unless the server shows the account, the rejection is cached as *unconfirmed*, and neither this bind nor its
+//! repetitions get an answer. The failure is removed from the cache when a complete server can take the bind.
 
 use bindproxy_core::store::Verdict;
 
@@ -29,8 +29,9 @@ impl BindExchange<'_> {
         if is_shown || is_logged_in {
             return Ok(Answer { account: Account::Shown, ..answer });
         }
-        // The next bind of a client that writes goes to the healthy standby, whose answer is cached. Caching this
-        // rejection would keep a correct password from reaching that standby.
+        // Do not cache this rejection. The client was sent here only to test a primary that looks empty, and its next
+        // bind goes to the healthy standby, whose answer is cached. Caching this rejection would keep a correct
+        // password from reaching that standby.
         let rejection = answer.verdict.take().filter(|it| it.code() == code::INVALID_CREDENTIALS);
         match rejection.filter(|_| canary != Some(Canary::Writer)) {
             Some(rejection) => {

@@ -17,7 +17,7 @@ impl BindExchange<'_> {
         let bind = self.request;
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
-        // Boxed, because these rare steps would enlarge the state of every login.
+        // Boxed, because these rare steps would enlarge the future of every login.
         let canary = if worker.pool.routing.has_server_that_looks_empty() {
             Box::pin(self.session.link.attach_for_canary_login(&worker.pool, &self.session.operations, bind)).await
         } else {

@@ -1,7 +1,7 @@
 //! Serves one bind: answers it from the cache, takes it through the decision ([`decide`]), or forwards it.
 //!
 //! Three guarantees: the session is anonymous before the client gets an answer, a bind is sent to a directory at most
-//! once, and the directory's verdict is recorded even if the client has disconnected.
+//! once, and the directory's answer is recorded even if the client has disconnected.
 
 mod answer;
 mod connection;
@@ -37,7 +37,7 @@ use crate::config::WhenDown;
 use crate::directory_server::affinity::NameHash;
 use crate::refusal::{Refusal, Unanswered};
 
-/// One bind, from its plan to the client's answer. The session does nothing else meanwhile.
+/// One bind, from the first decision about it to the response to the client. The session does nothing else meanwhile.
 pub(super) struct BindExchange<'a> {
     session: &'a mut Session,
     request: &'a Bind,
@@ -47,9 +47,9 @@ pub(super) struct BindExchange<'a> {
     /// Set for the retry of a known-good password. One address may stand for several machines, as a Kubernetes Service
     /// does, and pooled connections may still lead to the empty replica that rejected the first attempt.
     needs_new_connection: bool,
-    /// The server at which the last read has found the account.
+    /// The server at which the last account read has found the account.
     account_found_at: Option<Arc<str>>,
-    /// What the last read has shown about the account's failures.
+    /// What the last account read has shown about the account's failure count.
     last_read: Option<BeforeRejection>,
     /// Why the last read found the account unprotected, such as attributes that are hidden in its entry.
     gap: Option<UnprotectedReason>,
@@ -106,12 +106,13 @@ impl<'a> BindExchange<'a> {
     async fn pass_answer(&mut self, answer: Answer) {
         let has_logged_in = matches!(self.session.link.login(), Login::Bound(_));
         let membership = has_logged_in.then(|| self.session.worker.groups.admit(self.request, answer.serial)).flatten();
-        // This call can fail only after a SASL or NTLM bind.
+        // The result is ignored, because keeping the connection can fail only after a SASL or NTLM bind.
         let _ = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, membership).await;
         self.session.client.queue().extend_from_slice(&answer.message);
     }
 
-    /// Answers with a known verdict, after the configured delay. `failed` is for the report about devices.
+    /// Answers with a response that the directory gave earlier, after the configured delay. `failed` says how the
+    /// failure counts in the report about devices.
     async fn answer_locally(&mut self, verdict: &Arc<Verdict>, reason: RefusalReason, failed: Failed) {
         if verdict.is_unconfirmed() {
             return self.leave_unanswered(Unanswered::MayLackEntry);

@@ -16,7 +16,7 @@ use crate::session::Session;
 use crate::session::link::Layer;
 
 pub enum BindPlan {
-    /// The same wrong password for this name was rejected before.
+    /// The same incorrect password for this name was rejected before, so answer from the cache.
     Answer { verdict: Arc<Verdict>, name: NameKey, password: PasswordCounter },
     /// The source is blocked because the account has reached the guess limit.
     Blocked(Arc<Verdict>),
@@ -78,7 +78,8 @@ impl BindPlan {
             name,
             secret,
         );
-        // Logins to the status page have no listener position, so the bypass does not apply to them.
+        // An administrator's bypass of the protection applies only to configured listeners. Logins to the status page
+        // have no position in that list, so they stay protected.
         let is_bypassed = shared.bypass.is_active(now) && session.listener.position.is_some();
         let protection = session.worker.with_settings(|settings| Protection {
             reread_after: settings.check_accounts_after,

@@ -33,7 +33,7 @@ impl BindExchange<'_> {
     /// Afterwards the connection is bound as the proxy's service account, until the bind is sent or the session becomes
     /// anonymous.
     ///
-    /// A failed read does not mark the server as unreadable; only the policy discovery of the account reader does. The
+    /// A failed read does not mark the server as unreadable; only the service account's policy discovery does. The
     /// client chooses the entry, so it could otherwise disable the protection of all accounts by naming one that cannot
     /// be read.
     ///
@@ -41,7 +41,7 @@ impl BindExchange<'_> {
     /// because another server may not show that failure.
     ///
     /// # Errors
-    /// There is no connection to a directory.
+    /// An error means that there is no connection to a directory.
     pub(super) async fn read_account(
         &mut self,
         is_needed: bool,
@@ -53,7 +53,8 @@ impl BindExchange<'_> {
             (settings.targets.service_account.clone(), settings.request_timeout, configured)
         });
         let Some(service_account) = service_account else {
-            // A reload has removed `directory` since the bind began.
+            // A reload has removed the `directory` section of the configuration since the bind began, so the account
+            // cannot be read.
             let server = ServerTags::of_read(&self.attach(Need::SimpleBind).await?.target().name, None);
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: configured });
         };
@@ -107,7 +108,8 @@ impl BindExchange<'_> {
         }
     }
 
-    /// Gives the account reader a clock sample, taken from a failed bind, for the server that has just answered.
+    /// Gives the service account a sample of the server's clock, taken from the timestamp of a failed bind, for the
+    /// server that has just answered.
     pub(super) fn measure_clock(&self, sample: ClockSample) {
         let service_account = self.session.worker.with_settings(|settings| settings.targets.service_account.clone());
         if let Some((service_account, attached)) = service_account.zip(self.session.link.attached()) {
@@ -159,7 +161,8 @@ impl BindExchange<'_> {
         };
         if refused_at.is_none() && !is_dedicated {
             self.leave_slower_connection();
-            // With soft lockout, a read at the stalled server would keep the bind from ever reaching the standby.
+            // If the bind is to go to a standby that looks empty, as a last resort, read the account there too. With
+            // soft lockout, a read at the stalled server would keep the bind from ever reaching the standby.
             let routing = &worker.pool.routing;
             if let Some(standby) = routing.has_server_that_looks_empty().then(|| routing.last_resort(bind)).flatten() {
                 return Ok((standby.name.clone(), read_elsewhere(&standby).await));

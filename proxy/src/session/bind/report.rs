@@ -160,7 +160,7 @@ impl<'a> BindReport<'a> {
         }
     }
 
-    /// Reports the outcome that the decision derived from the directory's answer.
+    /// Reports the outcome that the decision flow derived from the directory's answer to a bind.
     pub(super) fn settled(self, bind: &Bind, credential: &Credential, outcome: &BindOutcome) {
         if let Some(reason) = outcome.unprotected {
             self.unprotected(bind, reason);

@@ -1,4 +1,5 @@
-//! Converts a simple bind into the form that the gate takes, and connects it to the detection of password spraying.
+//! Converts a simple bind into the input for the gate, which decides whether it may reach the directory, and connects
+//! it to the detection of password spraying.
 
 use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::account_lock::escape_lock_password;
@@ -42,7 +43,7 @@ impl<'a> SimpleBind<'a> {
         Request { version, name, password, secret }
     }
 
-    /// Calls `then` with the bind in the form that the gate takes.
+    /// Calls `then` with the bind as input for the gate, which decides whether it may reach the directory.
     pub(super) fn present<R>(&self, session: &Session, now: ProcessTick, then: impl FnOnce(&Presented<'_>) -> R) -> R {
         let (gate, sprayed) = (&session.worker.shared.gate, Sprayed { session, bind: self, now });
         let sprays = gate.sprays().is_on().then_some::<&dyn SprayCheck>(&sprayed);

@@ -13,12 +13,13 @@ use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::worker::Worker;
 
-/// Why no connection could be attached for a request. The login is unchanged.
+/// Why no connection could be attached for a request. The session's login is unchanged.
 pub enum AttachError {
     Checkout(CheckoutError),
     /// See [`Login::Unattached`].
     Unattached(HeldByClients),
-    /// The connection on which the client has logged in is gone, and its group has none left that it may use.
+    /// The connection on which the client has logged in is gone. Its group (the sessions with the same identity, which
+    /// share connections) has no other connection that it may use.
     LoginLost,
     OldCookie,
     NoPagingPlace,
@@ -26,8 +27,8 @@ pub enum AttachError {
 }
 
 impl UpstreamLink {
-    /// Prepares the attached connection for a request. Returns false if there is none that fits, and the session must
-    /// call [`Self::attach_for`] first.
+    /// Prepares the attached connection for a request. Returns false if no suitable connection is attached. The session
+    /// must then call [`Self::attach_for`] first.
     #[inline]
     pub fn is_attached_for(&mut self, worker: &Worker, request: &[u8], peek: &Peek, class: Class) -> bool {
         if matches!(&self.attached, Some(Attachment::Shared(channel)) if channel.is_anonymous())
@@ -61,8 +62,8 @@ impl UpstreamLink {
             && !(is_listing(request, peek) && worker.groups.shares_only_lookups())
     }
 
-    /// Attaches a connection for a request. Only an anonymous session gets one from the pool, because the operations of
-    /// any other would run as anonymous on it.
+    /// Attaches an upstream connection for a request. Only an anonymous session gets one from the pool, because the
+    /// operations of a logged-in session would run as anonymous on a pooled connection.
     pub async fn attach_for(
         &mut self,
         worker: &Worker,
@@ -112,8 +113,9 @@ impl UpstreamLink {
             Class::Shared if self.shares_anonymously(worker, request, peek) => {
                 return worker.groups.attach_anonymous(last).await;
             }
-            // Only one client at a time can page on a shared connection. An attacker without an account could occupy
-            // that slot and keep other clients waiting, so an anonymous client pages on a connection of its own.
+            // Only one client at a time can run a paged search on a shared connection. An attacker without an account
+            // could occupy that slot and keep other clients waiting, so an anonymous client's paged search gets a
+            // connection of its own.
             Class::Paged => worker.shared.metrics.sharing.own_connection(OwnReason::Paging),
             Class::Shared | Class::Own(_) => {}
         }
@@ -123,7 +125,7 @@ impl UpstreamLink {
         Ok(Attachment::Own(worker.pool.checkout(need, last).await?, Some(worker.groups.anonymous_membership())))
     }
 
-    /// Finds a connection for a logged-in session among those of its group.
+    /// Finds a connection for a logged-in session among those that it shares with other sessions of the same identity.
     async fn attach_in_group(
         &mut self,
         worker: &Worker,

@@ -22,7 +22,7 @@ use crate::upstream::shared::membership::Membership;
 use crate::worker::Worker;
 
 impl UpstreamLink {
-    /// Attaches a connection for the bind of a session that has none.
+    /// Attaches an upstream connection for a bind, when the session has no connection.
     pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
         self.is_testing_standby = false;
         self.attached = Some(match &mut self.dedicated {
@@ -32,9 +32,9 @@ impl UpstreamLink {
         Ok(())
     }
 
-    /// Attaches a connection to an address other than `avoided`, where this login has failed before. If the login
-    /// succeeds there, the first server was at fault. Does nothing if there is no other address, or if the session
-    /// already has its dedicated connection.
+    /// Attaches a connection to a server address other than `avoided`, at which this login has failed before. If the
+    /// login succeeds at the other address, the first server was at fault. Does nothing if there is no other address,
+    /// or if the session already has its dedicated connection.
     pub async fn attach_avoiding(&mut self, pool: &Pool, avoided: &Arc<Address>, need: Need) {
         match &mut self.dedicated {
             None => self.attached = pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None)),
@@ -47,8 +47,8 @@ impl UpstreamLink {
         }
     }
 
-    /// Attaches a connection to a primary that looks empty, if this bind was chosen to test it. Returns why the bind
-    /// was chosen.
+    /// Attaches a connection to a primary server that appears to have no entries, if this bind was chosen to test
+    /// whether it really has none. Returns why the bind was chosen.
     ///
     /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
     /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
@@ -68,7 +68,8 @@ impl UpstreamLink {
         Some(canary)
     }
 
-    /// A client with one connection for its whole life cannot change servers at a bind.
+    /// Returns whether this session's bind may be sent to a server that looks empty, to test that server. A client with
+    /// one connection for its whole life cannot change servers at a bind.
     pub fn may_be_canary(&self) -> bool {
         self.dedicated.is_none()
     }
@@ -92,7 +93,7 @@ impl UpstreamLink {
     /// the directory rejects it.
     ///
     /// # Errors
-    /// The connection cannot be used any more.
+    /// After an error, the connection cannot be used any more.
     pub async fn send_first_bind(&mut self, limit: Duration) -> Result<(), ExchangeError> {
         if let Some(own) = self.attached.as_mut().and_then(Attachment::own) {
             own.bind_anonymously(limit).await?;
@@ -121,14 +122,15 @@ impl UpstreamLink {
         }
     }
 
-    /// Keeps the connection if the client has logged in on it. If the next bind of another client needs it, the login
-    /// becomes [`Login::Unattached`].
+    /// Keeps the upstream connection after a bind if the client has logged in on it. If the connection is needed for
+    /// another client's bind, the session gives it back, and the login becomes [`Login::Unattached`].
     ///
     /// After a bind, an anonymous session keeps no connection: the one that carried the bind may still have an earlier
     /// identity. The pool makes it anonymous before it is checked out for anything but a simple bind.
     ///
     /// # Errors
-    /// The connection was given back, but the next step of a SASL login, or its security layer, needs this very one.
+    /// An error means that the connection was returned to the pool, although the next step of a SASL login, or its
+    /// security layer, needs that same connection.
     pub async fn keep_or_detach(
         &mut self,
         worker: &Worker,

@@ -20,10 +20,11 @@ pub(super) struct Dedicated {
 enum ConnectionState {
     #[default]
     NotOpened,
-    /// The session has attached the connection. If the session has no attachment, the connection is lost.
+    /// The dedicated connection is attached to the session. If the session has no attached connection in this state,
+    /// the connection was lost.
     Attached,
-    /// The session has detached the connection, and keeps it for its next request. The connection may still have a
-    /// login that the client no longer has.
+    /// The session has detached its dedicated connection, and keeps it for its next request. The connection may still
+    /// be logged in, although the client no longer is.
     Parked(Box<ExclusiveConnection>),
 }
 
@@ -36,7 +37,7 @@ impl Dedicated {
         self.connection = ConnectionState::Parked(connection);
     }
 
-    /// Returns the session's connection, fit for `need`.
+    /// Returns the session's dedicated upstream connection, prepared for the purpose that `need` states.
     pub(super) async fn attach(&mut self, worker: &Worker, need: Need) -> Result<Attachment, CheckoutError> {
         if !self.is_opened() {
             self.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);

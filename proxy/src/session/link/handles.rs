@@ -1,7 +1,7 @@
 //! Lets the rest of the session use the attached connection, but not replace it.
 //!
-//! Code that had a `&mut Attachment` could assign another connection to it, and the login would not follow. So these
-//! handles implement `Deref`, but must never implement `DerefMut`.
+//! Code that had a `&mut Attachment` could assign another connection to it, and the session's recorded login would no
+//! longer match the connection. So these handles implement `Deref`, but must never implement `DerefMut`.
 
 use std::io;
 use std::ops::Deref;
@@ -33,7 +33,8 @@ impl UpstreamLink {
         self.attached.as_mut().map(Traffic)
     }
 
-    /// Returns the connection if no other session uses it. The session leaves its group, see [`Attachment::own`].
+    /// Returns the connection if no other session uses it. The session leaves the group of sessions that may share
+    /// connections, see [`Attachment::own`].
     #[inline]
     pub fn own(&mut self) -> Option<OwnConnection<'_>> {
         self.attached.as_mut().and_then(Attachment::own).map(OwnConnection)

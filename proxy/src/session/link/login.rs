@@ -15,7 +15,7 @@ const NTLM_BEGINS: [u8; 2] = [0x89, 0x8A];
 /// [`Login::Unattached`] belongs to the attached upstream connection and ends with it.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Login {
-    /// If a connection is attached, it is anonymous, too.
+    /// The client is not logged in. If an upstream connection is attached, that connection is anonymous too.
     Anonymous,
     /// Bound by name and password. Holds the name as the client sent it.
     Bound(Box<[u8]>),
@@ -38,9 +38,9 @@ pub enum Login {
 /// Tells whether the bind may install a SASL security layer on the connection (RFC 4513 section 5.2.1.5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layer {
-    /// The mechanism has no security layer.
+    /// The SASL mechanism has no security layer.
     Never,
-    /// The client's next byte shows whether there is one.
+    /// The bind may have installed a SASL security layer. The client's next byte shows whether it has.
     Possible,
 }
 
@@ -57,8 +57,8 @@ impl Login {
         }
     }
 
-    /// Returns the login after one step of a bind that only the directory understands. `result` is `None` if the answer
-    /// is unreadable.
+    /// Returns the login after one step of a bind that the proxy cannot interpret, such as SASL or NTLM. `result` is
+    /// `None` if the answer is unreadable.
     pub(super) fn after_opaque(bind: &Bind, result: Option<u32>, layer: Layer) -> Self {
         let begins_ntlm = matches!(bind.method(), Method::Other(tag) if NTLM_BEGINS.contains(&tag));
         let has_name = result == Some(code::SUCCESS) && is_sasl_with_identity(bind);

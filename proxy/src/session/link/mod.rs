@@ -37,10 +37,11 @@ pub struct UpstreamLink {
     paging: Paging,
     /// True from the checkout of a connection until its first request is sent.
     is_just_attached: bool,
-    /// True if the connection was checked out to test a standby server.
+    /// True if the connection was checked out so that a search can test whether a standby server has the data.
     is_testing_standby: bool,
-    /// True once the client has paged, read slowly or needed a connection of its own. It would hold others up on a
-    /// shared connection, so when connections run short, other sessions are asked to share first.
+    /// True once the client has run a paged search, read its answers slowly, or needed a connection of its own. Such a
+    /// client would delay others on a shared connection, so when connections run short, other sessions are asked to
+    /// share first.
     shares_last: bool,
     /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
     /// a replica that does not have the write yet.
@@ -82,14 +83,14 @@ impl UpstreamLink {
         matches!(self.attached, Some(Attachment::Own(..)))
     }
 
-    /// Returns true if the pool has just chosen this connection for the next request. If the session asked for a better
-    /// one, it could get the same connection again, in an endless loop.
+    /// Returns true if the pool has just chosen this connection for the next request. The session must then use it: if
+    /// it asked for a better one, it could get the same connection again, in an endless loop.
     #[inline]
     pub fn is_just_attached(&self) -> bool {
         self.is_just_attached
     }
 
-    /// Returns whether the client has only a part of the directory's last message.
+    /// Returns whether only a part of the directory's last message has been passed on to the client.
     #[inline]
     pub fn is_mid_message(&self) -> bool {
         self.attached.as_ref().is_some_and(Attachment::is_mid_message)
@@ -102,7 +103,8 @@ impl UpstreamLink {
         self.paging.is_open() || self.attached.as_ref().is_some_and(Attachment::has_server_side_state)
     }
 
-    /// Returns whether the session can change its connection without losing a login or anything else.
+    /// Returns whether the session can switch to another upstream connection without losing its login or other state at
+    /// the directory.
     pub fn can_move(&self) -> bool {
         self.login.is_anonymous() && self.dedicated.is_none() && !self.is_tied_to_connection()
     }

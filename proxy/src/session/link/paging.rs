@@ -11,7 +11,8 @@ use crate::directory_server::target::route::Progress;
 
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;
-/// A longer request is not stored, so the proxy cannot end its search on the client's behalf.
+/// The size limit for storing a paged search request. A longer request is not stored, so the proxy cannot end that
+/// search on the client's behalf.
 const MAX_KEPT_REQUEST_BYTES: usize = 16 * 1024;
 
 /// Boxed, because most sessions never page.
@@ -31,7 +32,7 @@ struct Searches {
 struct Page {
     peek: Peek,
     progress: Progress,
-    /// Kept only on a shared connection.
+    /// The bytes of the search request. They are stored only if the search runs on a shared connection.
     request: Option<Box<[u8]>>,
 }
 
@@ -40,8 +41,8 @@ struct Search {
     progress: Progress,
     /// The hash of the cookie that the client may use, or `None` if the proxy could not read it.
     cookie: Option<u64>,
-    /// The request that ends this search at the directory. It is sent if the client loses its paging slot on a shared
-    /// connection.
+    /// The request that ends this search at the directory. It is sent if the client loses its turn on a shared
+    /// connection, where only one client at a time may run paged searches.
     ending: Option<Vec<u8>>,
 }
 
@@ -55,7 +56,7 @@ impl Paging {
         requested.chain(self.0.iter().flat_map(|searches| &searches.open).map(|search| search.progress))
     }
 
-    /// Returns whether the directory has ended every search with its last page.
+    /// Returns whether the directory has returned the last page of every paged search.
     pub(super) fn is_finished(&self) -> bool {
         !self.is_open() && self.0.as_ref().is_none_or(|searches| !searches.has_lost_track)
     }
@@ -64,7 +65,7 @@ impl Paging {
         self.0.as_ref().is_some_and(|searches| searches.requested.iter().any(|page| page.peek.message_id == message_id))
     }
 
-    /// Returns whether a request begins a search, or continues one of this client.
+    /// Returns whether a request begins a paged search, or continues one that this client began.
     ///
     /// The cookies of 389 DS are just 0, 1, 2 and so on. On a shared connection, a client that sent an old or invented
     /// cookie could get the next page of another client's search.
@@ -109,7 +110,7 @@ impl Paging {
         }
     }
 
-    /// Returns the requests that end the open searches on a shared connection.
+    /// Returns the requests that would end this client's unfinished paged searches on a shared connection.
     pub(super) fn endings(&self) -> Vec<Vec<u8>> {
         self.0.iter().flat_map(|searches| &searches.open).filter_map(|search| search.ending.clone()).collect()
     }

@@ -26,7 +26,8 @@ impl UpstreamLink {
         }
     }
 
-    /// Releases the connection of an idle session. The session keeps its identity.
+    /// Releases the upstream connection of an idle session, to the pool or for sharing with other sessions. The session
+    /// keeps its identity.
     pub fn detach_or_share(&mut self, pool: &Pool, operations: &Operations) {
         if self.login == Login::Anonymous {
             self.detach(pool, operations);
@@ -78,10 +79,10 @@ impl UpstreamLink {
 
     /// Drops an idle connection that is lost. Returns whether the session can go on with the login that it has.
     ///
-    /// A session that was bound must end, unless its group has another connection: the proxy keeps no password, so it
-    /// cannot restore the login, and the next operation would run as anonymous. An anonymous session goes on, except
-    /// between two pages of a search. Its cookie is unknown on any other connection, and 389 DS would then answer as if
-    /// the search were not paged.
+    /// A session that was bound must end, unless it can use another connection that it shares with sessions of the same
+    /// identity: the proxy keeps no password, so it cannot restore the login, and the next operation would run as
+    /// anonymous. An anonymous session goes on, except between two pages of a search. The cookie of a paged search is
+    /// unknown on any other connection, and 389 DS would then answer as if the search were not paged.
     pub fn drop_lost_connection(&mut self) -> bool {
         let was_paging = std::mem::take(&mut self.paging).is_open();
         self.last_server = None;

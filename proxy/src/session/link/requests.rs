@@ -60,7 +60,8 @@ impl UpstreamLink {
         }
     }
 
-    /// Frees the paging slot of the shared connection for the next client, if this client has finished paging.
+    /// Lets the next client run paged searches on the shared connection, if this client has finished its own. Only one
+    /// client at a time may do so.
     #[inline]
     pub fn free_paging_place(&self) {
         if let Some(Attachment::Shared(channel)) = &self.attached
@@ -70,7 +71,8 @@ impl UpstreamLink {
         }
     }
 
-    /// Returns the session's membership in its group, if it could give up its own connection and use the shared ones.
+    /// Returns the session's membership in the group of sessions with its identity, if it could give up its own
+    /// connection and use the group's shared ones.
     #[inline]
     pub fn could_share(&self) -> Option<&Membership> {
         self.attached.as_ref()?.could_share().filter(|_| !self.paging.is_open())

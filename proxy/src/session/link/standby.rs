@@ -1,4 +1,4 @@
-//! Moves an anonymous session to a standby, so that the session's search tests that standby.
+//! Moves an anonymous session to a standby server, so that the session's search tests whether that server has the data.
 
 use super::UpstreamLink;
 use crate::codec::frame::Peek;
@@ -7,7 +7,8 @@ use crate::upstream::attachment::Attachment;
 use crate::worker::Worker;
 
 impl UpstreamLink {
-    /// Returns true if the session should give up its connection, so that this request tests a standby.
+    /// Returns true if the session should give up its connection, so that this request can test whether a standby
+    /// server has the data.
     #[inline]
     pub fn is_due_to_test_standby(&self, worker: &Worker, peek: &Peek) -> bool {
         self.attached.as_ref().is_some_and(|attached| !attached.address().is_healthy())
@@ -24,7 +25,8 @@ impl UpstreamLink {
         peek.op == op::SEARCH_REQUEST && self.can_move()
     }
 
-    /// Attaches a connection to the standby if this request is to test it. The session must have no connection.
+    /// Attaches a connection to a standby server if this request is to test whether that server has the data. The
+    /// session must have no connection.
     pub(super) async fn attach_to_standby(&mut self, worker: &Worker, peek: &Peek) -> bool {
         self.is_testing_standby = false;
         if !worker.pool.routing.has_server_that_looks_empty() || !self.may_test_with(peek) {

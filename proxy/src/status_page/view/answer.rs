@@ -156,7 +156,8 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
     }
 }
 
-/// Shows the hint of a device or place, or the unlock command, as code where it ends a step.
+/// Renders one step of the advice. If the step ends with the unlock command, or with the configured hint for finding a
+/// device, that ending is formatted as code.
 fn with_code(step: &str, explanation: &Explanation) -> Markup {
     let places = explanation.elsewhere.iter().flat_map(|elsewhere| &elsewhere.places).map(|place| &place.hint);
     let blocked = explanation.block.iter().flat_map(|block| &block.sources).map(|source| &source.hint);

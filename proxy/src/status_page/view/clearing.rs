@@ -11,7 +11,7 @@ use crate::status_page::receipt::{Outcome, Receipt};
 use crate::status_page::visitor::Visitor;
 use crate::status_page::words::{ago, shortened};
 
-/// Returns the user who has exactly this name, or else the name.
+/// Returns the text that names the user: the person who has exactly this name if there is one, or else the name itself.
 pub(in crate::status_page) fn who(name: &str, explained: Option<&Explanation>) -> String {
     let person = explained.filter(|it| !it.suggested).and_then(|it| it.person.as_ref());
     shortened(&person.map_or_else(|| name.to_owned(), ToString::to_string)).into_owned()
@@ -39,7 +39,8 @@ pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor
     }
 }
 
-/// Returns the beginning of the title, and the card shown above the updated section about the user.
+/// Returns the beginning of the page title and the card that reports the result of clearing cached failures. The card
+/// is shown above the updated section about the user.
 pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Markup) {
     let title = match outcome {
         Outcome::Cleared { .. } => "Cleared",

@@ -10,7 +10,7 @@ use super::forms::{query, with_login};
 use crate::admin::answers::MAX_LOOKUPS_PER_REQUEST;
 use crate::status_page::words::{age, ago, counted, length, number, shortened};
 
-/// The maximum number of places shown in one user's row.
+/// The maximum number of places (named locations or addresses that binds come from) shown in one user's row.
 const MAX_PLACES_PER_ROW: usize = 3;
 
 /// Returns the name of the place that the binds come from, or else their addresses.
@@ -123,14 +123,16 @@ pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: O
     }
 }
 
-/// A name counts as a person only if a directory knows its account.
+/// Returns a text such as "2 people and 1 other name". A bind name counts as a person only if a directory knows its
+/// account.
 fn headcount(accounts: &[Origin<'_>]) -> String {
     let count =
         |is_known| accounts.iter().filter(|account| account.total().person.is_some() == is_known).count() as u64;
     match (count(true), count(false)) {
         (people, 0) => counted(people, "person"),
         (0, names) => counted(names, "name"),
-        // The directory may not have been asked about all of them yet.
+        // With this many names, some may not have been looked up in the directory yet, so call them all names instead
+        // of people.
         (people, names) if accounts.len() > MAX_LOOKUPS_PER_REQUEST => counted(people + names, "name"),
         (people, names) => format!("{} and {}", counted(people, "person"), counted(names, "other name")),
     }

@@ -30,7 +30,8 @@ pub(in crate::status_page) struct Frame {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::status_page) enum Logins {
     Work,
-    /// A server hangs, or every server in use is degraded or has just failed, and does not count as down yet.
+    /// Logins may fail: a server hangs, or every server in use is degraded or has just failed, but the health checks do
+    /// not count that as down yet.
     MayFail,
     Fail,
 }

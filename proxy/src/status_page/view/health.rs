@@ -9,8 +9,8 @@ use maud::{Markup, html};
 use super::bars;
 use crate::status_page::words;
 
-/// The only figures about sprayed passwords that the page shows. It must not list the accounts that have one: a viewer
-/// could spray a password, and then read who logs in with it.
+/// The only figures about sprayed passwords that the page shows. It must not list the accounts that have a sprayed
+/// password: a viewer could spray a password, and then read who logs in with that password.
 #[derive(Clone, Copy)]
 pub(in crate::status_page) struct Spraying {
     passwords: u64,
@@ -85,7 +85,7 @@ fn proxies(cluster: &ClusterReport) -> Markup {
     }
 }
 
-/// Renders the card that says whether people are protected. It links to the details in [`arithmetic`].
+/// Renders the card that says whether users are protected from lockouts. It links to the details in [`arithmetic`].
 pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
     let Report { total, by_day, .. } = report;
     let since = report.counted_since.as_ref();
@@ -156,7 +156,8 @@ fn tag(safety: Safety) -> Markup {
     }
 }
 
-/// Turns the text that logs and conditions use into a sentence.
+/// Formats the assessment of whether an old password can lock an account as a sentence. The wording is that of the logs
+/// and the Kubernetes conditions.
 fn sentence(safety: Safety) -> String {
     format!("{}.", words::capitalised(&safety.to_string()))
 }

@@ -64,7 +64,8 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
     }
 }
 
-/// Destructures every field, so that a newly added reason why an account cannot log in is not silently shown as "Open".
+/// Destructures every field, so that a newly added reason why an account cannot log in is not silently shown as "Open"
+/// (not locked).
 fn state(account: &AccountReport) -> Markup {
     let AccountReport {
         disabled,

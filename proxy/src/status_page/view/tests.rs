@@ -199,7 +199,7 @@ fn shown(file: &str, name: &str, explained: Option<Result<Explanation, Unresolve
     shown_beside(person("ppopescu", "Paul Popescu"), person("rsato", "Rin Sato"), file, name, explained)
 }
 
-/// `paul` is locked out, and `rin` has a device with an old password.
+/// Renders a sample page with two other users on it: `paul` is locked out, and `rin` has a device with an old password.
 fn shown_beside(
     paul: Person,
     rin: Person,
@@ -256,7 +256,7 @@ fn shown_beside(
 }
 
 #[test]
-fn the_overview_answers_the_five_help_desk_questions() {
+fn the_overview_says_whether_a_user_can_log_in_and_which_device_sends_an_old_password() {
     let alice = person("amoreau", "Alice Moreau");
     let phone = device(alice.clone(), "10.20.4.17", "Mail server", 921, 3 * DAY + 5 * 60 * MINUTE, 2 * MINUTE);
     let html = shown("alice.html", "alice", Some(Ok(explanation(alice, account(None), vec![phone]))));
@@ -320,7 +320,7 @@ fn the_unlock_command_is_shown_as_code() {
 }
 
 #[test]
-fn a_lockout_caused_elsewhere_is_not_blamed_on_sources_that_only_run_into_it() {
+fn a_lockout_caused_outside_the_proxy_is_not_blamed_on_sources_that_only_hit_the_locked_account() {
     let alice = person("amoreau", "Alice Moreau");
     let from = |source, place, refused| device(alice.clone(), source, place, refused, 9 * MINUTE, MINUTE);
     let phone =

@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 const CONTEXT: &str = concat!("bindproxy 2026 TLS session tickets: ", env!("CARGO_PKG_VERSION"));
 
 const PERIOD_SECONDS: u32 = 6 * 3_600;
-/// A ticket can be decrypted in its own key period and in the next.
+/// The lifetime of a session ticket. Ticket keys change after each period, and a ticket can be decrypted in the period
+/// in which it was issued and in the next.
 pub(super) const LIFETIME_SECONDS: u32 = 2 * PERIOD_SECONDS;
 /// How far the clock of the member that sealed a ticket may be ahead.
 const MAX_CLOCK_SKEW: Duration = Duration::from_secs(300);
@@ -27,7 +28,8 @@ pub(in crate::tls) struct TicketKeys {
 }
 
 impl TicketKeys {
-    /// Derives the keys from the hashing keys. A ticket can be decrypted only with the same `scope`.
+    /// Derives the session ticket keys from the negative cache's hashing keys. A ticket can be decrypted only by keys
+    /// that were derived with the same `scope`.
     pub(in crate::tls) fn derive(current: &[u8; 32], previous: Option<&[u8; 32]>, scope: &[&[u8]]) -> Self {
         let derive = |key: &[u8; 32]| {
             let mut hasher = Zeroizing::new(blake3::Hasher::new_derive_key(CONTEXT));
@@ -107,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_is_accepted_from_shortly_before_its_period_to_the_end_of_the_next() {
+    fn a_ticket_is_accepted_from_shortly_before_its_key_period_to_the_end_of_the_next_period() {
         let ticket = ticket(&keys(1, None));
         let open = |now| keys(1, None).open(&ticket, now);
         for now in [BEGIN - MAX_CLOCK_SKEW, BEGIN, BEGIN + 2 * PERIOD - SECOND] {
@@ -127,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_is_rejected_in_another_scope() {
+    fn a_ticket_is_rejected_by_keys_derived_for_another_scope() {
         let other = TicketKeys::derive(&[1; 32], None, &[b"a", b"bc"]);
         assert_eq!(other.open(&ticket(&keys(1, None)), BEGIN), None);
     }
@@ -146,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_random_key_is_erased_after_two_periods_even_if_rarely_used() {
+    fn a_random_ticket_key_is_erased_after_two_key_periods_even_if_rarely_used() {
         let at = |periods: u32| Duration::from_secs((periods * PERIOD_SECONDS).into());
         for (visits, is_kept) in [(&[0][..], true), (&[1], true), (&[1, 2], false), (&[2], false), (&[9], false)] {
             let mut keys = RandomKeys::default();

@@ -1,8 +1,9 @@
 //! Session tickets, so that the proxy stores nothing for clients that may come back.
 //!
-//! Tickets of TLS 1.3 are sealed with keys that all members derive, so a client resumes at any of them. Those of TLS 1.2
-//! are not: they hold the secret of the connection itself, so a key that can be derived again would decrypt recorded
-//! passwords. They get random keys of this configuration, which are erased after twelve hours.
+//! Tickets of TLS 1.3 are sealed with keys that all members derive, so a client resumes at any of them. Those of TLS
+//! 1.2 are not: they hold the secret of the connection itself, so a key that can be derived again would decrypt
+//! recorded passwords. TLS 1.2 tickets are sealed with random keys that belong to this configuration, which are erased
+//! after twelve hours.
 
 mod keys;
 mod session;

@@ -21,15 +21,16 @@ pub(super) struct Inspection<'a> {
     pub(super) root: Option<&'a Entry>,
     pub(super) service_account: Option<&'a ServiceAccount>,
     pub(super) trial: Option<TrialBind>,
-    /// True if a base entry without a `contextCSN` would count against the server.
+    /// True if a base entry without a `contextCSN` would make the server count as an incomplete replica.
     pub(super) expects_csn: bool,
     /// The time limit for each request.
     pub(super) limit: Duration,
 }
 
 impl Inspection<'_> {
-    /// Returns what the server shows on a new `connection`. `kept` is a connection from the previous check, so that the
-    /// service account need not log in every time; afterwards it holds the connection to keep.
+    /// Reads the server's base entries, starting on the new `connection`, and returns what the health check has seen.
+    /// `kept` is a connection from the previous check, so that the service account need not log in every time;
+    /// afterwards it holds the connection to keep.
     pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
@@ -85,7 +86,8 @@ impl Inspection<'_> {
         fresh.get_or_insert(connection);
     }
 
-    /// Returns the suffixes of the server, or with `directory.baseDNs` those bases and their suffixes.
+    /// Returns the DNs of the entries to read: the server's suffixes or, if `directory.baseDNs` is set, those bases and
+    /// their suffixes.
     fn bases(&self) -> Vec<String> {
         let configured = self.service_account.map_or(&[][..], ServiceAccount::configured_bases);
         let mut bases = self.root.map(policy_discovery::suffixes).unwrap_or_default();

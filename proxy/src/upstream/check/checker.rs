@@ -29,8 +29,8 @@ use crate::upstream::check::{self, CheckError};
 use crate::upstream::targets::Targets;
 
 /// With health checks disabled, the rootDSE is still read at this interval. `requestPasswordPolicy: Auto` and
-/// `tellClientAddress: Auto` depend on the controls that the server supports, and a primary that is down gets no client
-/// that could notice its return while its standby works.
+/// `tellClientAddress: Auto` depend on the controls that the server supports, which the rootDSE lists. And while a
+/// standby works, a primary that is down gets no client that could notice its return.
 const INTERVAL_WITHOUT_CHECKS: Duration = Duration::from_secs(30);
 /// The check interval for a primary that is down while its standby rejects writes. At the usual interval, writes would
 /// keep failing for 10 s after the primary is back.
@@ -49,7 +49,7 @@ pub struct Round {
     pub dialer: Arc<Dialer>,
     pub targets: Arc<Targets>,
     pub policy: HealthCheck,
-    /// The connections from the round before.
+    /// The connections that were kept open from the previous round of health checks.
     pub kept: Arc<Mutex<Vec<UpstreamConnection>>>,
 }
 
@@ -100,7 +100,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
                 round.check_unlisted();
             }
             for target in targets.iter() {
-                // A probe has reopened the proxy's port, so the server's health status should be updated soon.
+                // No server counts as up, but this one has answered a probe, which has reopened the proxy's listening
+                // port. So its health status should be updated soon.
                 let is_back = targets.are_all_down() && target.state.addresses.has_working_one();
                 let health = target.state.health();
                 if is_back || health.is_awaited_by_writers(now) || (now < startup_ends && health.has_recent_failure()) {
@@ -112,8 +113,8 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>) {
     }
 }
 
-/// Sets the health of the servers that have answered to what a running proxy would find, without waiting between
-/// checks. This lets `check --connect` warn of a server that the proxy would skip.
+/// Checks the servers without waiting between checks, and gives those that have answered the health status that a
+/// running proxy would give them. This lets `check --connect` warn of a server that the proxy would skip.
 pub async fn check_all_now(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
     let policy = HealthCheck { failure_threshold: 1, ..targets.policy.health_check.clone() };
     let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy, kept: Arc::default() };
@@ -125,8 +126,8 @@ pub async fn check_all_now(dialer: &Arc<Dialer>, targets: &Arc<Targets>) {
 }
 
 impl Round {
-    /// A server that DNS no longer lists gets no new connections, so even with health checks disabled, only a check can
-    /// show its clients that it has frozen.
+    /// Checks the servers that DNS no longer lists. They get no new connections, so even with health checks disabled,
+    /// only a check can reveal to their remaining clients that such a server has frozen.
     fn check_unlisted(&self) {
         for target in self.targets.unlisted().filter(|target| self.targets.is_checked(target)) {
             tokio::spawn(self.clone().check(target.clone()));
@@ -176,8 +177,9 @@ impl Round {
     async fn check_address(&self, target: &Arc<Target>, address: Arc<Address>) -> Result<(), CheckError> {
         let (clock, limit) = (self.dialer.clock, self.limit());
         let began = clock.now();
-        // Servers are compared by what they show, so none may be read with more rights than another. If only one
-        // upstream is logged in by a client certificate, the others would look empty beside it.
+        // Servers are compared by the entries that they show to the health check, so none may be read with more rights
+        // than another. If only one upstream is logged in by a client certificate, the others would look empty beside
+        // it.
         let is_alike = self.targets.iter().all(|other| other.has_own_identity);
         let (mark, first_use) =
             (&self.targets.check_mark, if is_alike { FirstUse::Check } else { FirstUse::Anonymous });
@@ -220,8 +222,8 @@ impl Round {
         addresses.any(|address| address.health().answered_view().is_some_and(View::shows_replication))
     }
 
-    /// Probes the connection from the last check. For a distant server, it represents the idle connections of clients:
-    /// while it works, no firewall has dropped them all, and they may be checked out without a probe.
+    /// Probes the connection from the last check. For a distant server, that connection stands in for the pool's idle
+    /// connections: while it works, no firewall has dropped them all, and they may be checked out without a probe.
     async fn has_survived(&self, kept: &mut UpstreamConnection) -> bool {
         let is_alive = kept.probe(self.limit()).await.is_ok();
         if is_alive && !kept.is_clean() {
@@ -261,9 +263,9 @@ impl Round {
     }
 }
 
-/// Reevaluates every address, because one result can change them all: when the primary shows its base entry again, a
-/// replica that lacks that entry becomes degraded. `checked` is the server that was just checked, with the policy of
-/// that check. It may be a server from DNS that is not in use yet.
+/// Reevaluates the health of every server address, because one result can change them all: when the primary shows its
+/// base entry again, a replica that lacks that entry becomes degraded. `checked` is the server that was just checked,
+/// with the policy of that check. It may be a server from DNS that is not in use yet.
 ///
 /// No server is compared with one that DNS no longer lists. After a move from OpenLDAP to 389 DS, the new servers would
 /// otherwise count as incomplete for as long as the old ones have clients.
@@ -286,7 +288,7 @@ pub fn compare(targets: &Targets, checked: Option<(&Arc<Target>, &HealthCheck)>,
     }
 }
 
-/// Returns the view of each address that currently responds.
+/// Returns what the last health check has seen at each address that currently responds.
 fn views<'a>(servers: impl Iterator<Item = &'a Arc<Target>>) -> Vec<(Arc<Address>, View)> {
     let view = |address: Arc<Address>| {
         let view = address.health().view().cloned();

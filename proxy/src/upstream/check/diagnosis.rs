@@ -24,7 +24,8 @@ const THIS_IS_LDAPS: &str = "this port is for TLS: set tls.mode: LDAPS";
 /// The first byte of a TLS alert. A TLS port answers LDAP in clear text with an alert.
 const TLS_ALERT: u8 = 0x15;
 
-/// Explains what is wrong with `target` and how to fix it. Returns `None` if the directory is not to blame.
+/// Explains what is wrong with `target` and how to fix it. Returns `None` if the error is the proxy's own, such as a
+/// lack of file descriptors.
 pub fn diagnose(target: &Target, error: &CheckError) -> Option<Fault> {
     let (reason, cause) = match error {
         CheckError::Connect(error) => (reason_of_connection(error)?, error.to_string()),
@@ -100,7 +101,7 @@ fn of_outage(target: &Target, error: &CheckError) -> Option<String> {
 fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
     let remedy = match error {
         CheckError::LeadsBack => "set host to the name or address of the directory server itself".to_owned(),
-        // The texts of `OwnIdentityError` contain their remedy.
+        // The messages of `OwnIdentityError` already say how to fix the problem.
         CheckError::Unavailable(_)
         | CheckError::OwnIdentity(OwnIdentityError::Stays { .. } | OwnIdentityError::AnyPassword) => return None,
         // With TLS 1.3 the handshake seems to have succeeded. slapd with GnuTLS then closes without an alert.
@@ -117,7 +118,7 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             ConnectError::Resolve(ResolveError::Lookup { .. } | ResolveError::Failed { .. }) => {
                 "correct host".to_owned()
             }
-            // The DNS server has to be repaired.
+            // The DNS server has to be repaired, so there is no configuration change to suggest.
             ConnectError::Resolve(ResolveError::Timeout { .. }) => return None,
             ConnectError::NoDescriptor { .. } => return None,
             ConnectError::Refused { .. } => match &target.endpoint {
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_public_text_never_quotes_the_directory() {
+    fn the_error_text_shown_without_a_token_never_quotes_the_directorys_diagnostic_message() {
         let refused = ConnectError::StartTlsRefused { code: 53, diagnostic: "not for uid=alice".into() };
         let Fault { reason, detail, public_text } = fault(refused);
         assert_eq!(reason, UpstreamReason::TLSVerifyFailed);

@@ -1,5 +1,6 @@
-//! One health check: a read of the rootDSE, marked to detect loops, which shows whether the server works and which
-//! controls it supports. The periodic one ([`checker`]) also reads the [`bases`].
+//! One health check: a read of the rootDSE, which shows whether the server works and which controls it supports. The
+//! request carries a marker, so that the proxy notices if it comes back to the proxy itself. The periodic check
+//! ([`checker`]) also reads the [`bases`].
 
 mod bases;
 pub(crate) mod checker;
@@ -62,13 +63,14 @@ impl CheckError {
         }
     }
 
-    /// Returns the error of the address that got furthest.
+    /// Picks one error from those of a server's addresses, preferring that of an address that was reached.
     fn most_informative(errors: Vec<Self>, limit: Duration) -> Self {
         let is_unreached = |error: &Self| matches!(error, Self::Connect(error) if error.is_unreached());
         errors.into_iter().min_by_key(is_unreached).unwrap_or(Self::Connect(ConnectError::Timeout(limit)))
     }
 
-    /// Returns `None` if the directory is not to blame.
+    /// Returns `None` if the error is the proxy's own, such as a lack of file descriptors, and so does not count
+    /// against the server.
     fn failure(&self) -> Option<Failure> {
         Some(match self {
             Self::Connect(ConnectError::NoDescriptor { .. }) => return None,
@@ -107,7 +109,7 @@ impl CheckError {
 
 /// Reads the rootDSE of `target`. `limit` applies to the connection and again to the answer.
 ///
-/// Returns `None` if the server hides it from anonymous clients. Such a server still works.
+/// Returns `None` if the server hides its rootDSE from anonymous clients. Such a server still works.
 pub async fn read_root(
     dialer: &Dialer,
     target: &Arc<Target>,
@@ -129,12 +131,14 @@ pub async fn inspect(
     service_account: Option<&ServiceAccount>,
     limit: Duration,
 ) -> Result<(Option<Entry>, View), CheckError> {
-    // The view is compared with the views of the servers in `present`, so it must be read with the same rights.
+    // What this server shows is compared with what the servers in `present` show, so it must be read with the same
+    // rights.
     let first_use = if present.iter().all(|it| it.has_own_identity) { FirstUse::Check } else { FirstUse::Anonymous };
     let attempt = |address| read_root_at(dialer, target, address, &present.check_mark, first_use, limit);
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (connection, root) = found.map_err(|errors| CheckError::most_informative(errors, limit))?;
-    // An unreplicated copy has no `contextCSN`, and is a valid destination.
+    // Do not require a `contextCSN`. An unreplicated copy of the directory has none, and is still a valid server to
+    // switch to.
     let inspection = bases::Inspection { root: root.as_ref(), service_account, trial: None, expects_csn: false, limit };
     let mut logged_in = None;
     let view = inspection.view(connection, &mut logged_in).await;
@@ -226,7 +230,7 @@ pub struct ConnectOptions {
 ///
 /// In two cases the connection must answer a read of the rootDSE before it is checked out:
 /// - Its address has never answered a check. The host name may have started to lead to this proxy a moment ago, and
-///   then every request sent there would come back.
+///   then every request sent there would come back to the proxy.
 /// - The server has failed lately. The kernel accepts connections for a frozen server too, and once a bind is written,
 ///   it cannot go on to the next server. Its client would fail although another server works.
 pub async fn connect_for_client(
@@ -320,7 +324,8 @@ async fn query_root(
     connection.target.has_answered.store(true, Ordering::Relaxed);
     let state = &connection.target.state;
     state.root_dse.learn(root.as_ref());
-    // Do this last, because from then on client connections no longer read the rootDSE themselves.
+    // Record the answer last. From then on, the address is known not to lead back to the proxy, and new connections for
+    // clients no longer read the rootDSE first.
     state.loop_guard.note_answer_from(connection.address.socket);
     Ok(root)
 }

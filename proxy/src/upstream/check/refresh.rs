@@ -50,9 +50,9 @@ pub async fn again(dialer: Arc<Dialer>, targets: Arc<Targets>, before: Arc<Endpo
 
 async fn check(dialer: &Arc<Dialer>, targets: &Arc<Targets>, after: &Endpoints) {
     let regular = &targets.policy.health_check;
-    // A new server starts as up, and has no clients yet that it could lose. So one failed check takes it down, or
-    // clients would be sent to a pod that DNS lists before it has started. Likewise, one successful check is enough for a
-    // server that was down when DNS stopped listing it.
+    // A newly listed server starts as up, and has no clients yet that it could lose. So a single failed check marks it
+    // down. Otherwise, clients would be sent to a pod that DNS lists before it has started. Likewise, one successful
+    // check is enough for a server that was down when DNS stopped listing it.
     let decisive = HealthCheck { enabled: true, failure_threshold: 1, success_threshold: 1, ..regular.clone() };
     let round = Round { dialer: dialer.clone(), targets: targets.clone(), policy: decisive, kept: Arc::default() };
     let mut checks = JoinSet::new();
@@ -76,7 +76,8 @@ fn log_remarks(upstream: &str, before: &Listing, after: &Listing) {
 }
 
 impl Change {
-    /// Returns the changed targets, or `None` if a reload has replaced the upstream during the lookup.
+    /// Returns the list of servers with this change applied, or `None` if a reload has replaced the upstream during the
+    /// DNS lookup.
     pub fn applied_to(&self, targets: &Targets) -> Option<Arc<Targets>> {
         let Self { before, after } = self;
         let changed = targets.replacing(before, after.clone())?;
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn remaining_endpoints_keep_their_targets_and_only_the_best_priority_gets_new_clients() {
+    fn servers_that_dns_still_lists_are_kept_and_only_the_best_priority_gets_new_clients() {
         let first = listed(&loaded("corp.example", None), &[(1, 7), (2, 5), (3, 9)]);
         assert_eq!(order(&first), ["site/dc2:389", "site/dc1:389", "site/dc3:389", "spare"]);
         let seen_by = |targets: &Targets| -> Vec<_> {
@@ -171,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reload_keeps_discovered_endpoints_only_if_the_name_is_unchanged() {
+    fn a_reload_keeps_discovered_servers_only_if_the_dns_name_is_unchanged() {
         let first = listed(&loaded("corp.example", None), &[(1, 0)]);
         let same = loaded("corp.example", Some(&first));
         assert!(first.iter().all(|target| same.is_current(target)));

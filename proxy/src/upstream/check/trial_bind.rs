@@ -26,12 +26,14 @@ use crate::upstream::targets::Targets;
 pub(super) struct TrialBind {
     /// The name in the client's bind, which says below which base to bind.
     name: Arc<[u8]>,
-    /// True if the trial only provides a baseline for another server that may be faulty.
+    /// True if this server is not under suspicion itself, and the trial bind only provides an answer to compare with
+    /// that of a server that may be faulty.
     is_comparison: bool,
 }
 
 impl TrialBind {
-    /// Returns the trial that is due at `address`. `views` are those of all addresses that answer.
+    /// Returns the trial bind that is due at `address`. `views` holds what the health checks have seen at all addresses
+    /// that answer.
     pub(super) fn due(address: &Arc<Address>, views: &[(Arc<Address>, View)]) -> Option<Self> {
         let others = || views.iter().filter(|(other, _)| !Arc::ptr_eq(other, address));
         // Some directories answer every unknown name with an error, so an error counts only if another server answers
@@ -47,8 +49,8 @@ impl TrialBind {
         Some(Self { name, is_comparison: true })
     }
 
-    /// Runs the trial bind. The server stays under suspicion until it checks a password again. `read` has the server's
-    /// answers for `bases`.
+    /// Runs the trial bind. The server is suspected of a broken database until it checks a password again. `read` has
+    /// the server's answers to the reads of the entries in `bases`.
     pub(super) async fn run(
         &self,
         connection: &mut UpstreamConnection,
@@ -63,8 +65,8 @@ impl TrialBind {
             Some(base) => bind_below(connection, &base, limit).await,
             None => None,
         };
-        // If the bases are unknown, the name may lie outside all of them, and a healthy server refers such a name
-        // elsewhere.
+        // If the server's base DNs are unknown, the bind name may lie outside all of them, and a healthy server answers
+        // such a name with a referral.
         let answer = answer.filter(|answer| !bases.is_empty() || *answer != BindAnswer::of(code::REFERRAL));
         if !self.is_comparison {
             let unchecked = answer.filter(|answer| *answer != BindAnswer::Checked);
@@ -75,7 +77,8 @@ impl TrialBind {
     }
 }
 
-/// Binds below `base` as a client would, and returns the bind with its answer if there is one.
+/// Binds with an invented name below `base`, as a client would. Returns the bind and the server's answer, if there is
+/// an answer.
 pub async fn with_invented_name(
     dialer: &Dialer,
     targets: &Targets,
@@ -113,8 +116,9 @@ async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Dura
 
 /// Returns the base below which to bind.
 ///
-/// Only one client's name is kept. If it lies outside all bases, dropping the trial would let a misconfigured client
-/// hide a fault that affects other clients too. So the first base whose read does not fail is used.
+/// Only one client's bind name is kept. If that name lies outside all bases, skipping the trial bind would let a
+/// misconfigured client hide a server fault that affects other clients too. So the first base entry that could be read
+/// without a failure is used.
 fn base_of(name: &[u8], bases: &[String], read: &Bases) -> Option<String> {
     if bases.is_empty() {
         return Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned());

@@ -29,12 +29,14 @@ pub struct TargetError {
 pub struct Endpoints {
     pub configured: Upstream,
     pub metrics: UpstreamMetrics,
-    /// Present with `discover`. It is replaced in place only by a listing with the same servers.
+    /// The servers that DNS lists, if the upstream has `discover`. The value is replaced in place only by a listing
+    /// with the same servers.
     pub listing: Option<Mutex<Listing>>,
     hash: UpstreamHash,
     tls: Option<Arc<ClientConfig>>,
     trust: Option<Trust>,
-    /// The rank is not part of the target, so that a server keeps its connections when its weight changes.
+    /// Each server with its SRV priority and weight (its rank). The rank is stored apart from the server, so that a
+    /// server keeps its connections when its weight changes.
     members: Vec<(Arc<Target>, Rank)>,
     unlisted: Vec<Arc<Target>>,
 }
@@ -70,7 +72,8 @@ impl Endpoints {
         Ok(built)
     }
 
-    /// Returns the same upstream with the servers of `listing`. Those that stay keep their targets.
+    /// Returns the same upstream with the servers that DNS lists in `listing`. Servers that were listed before keep
+    /// their `Target`.
     pub fn with(&self, listing: Listing, policy: &UpstreamPolicy) -> Result<Self, TargetError> {
         let empty = Self {
             configured: self.configured.clone(),
@@ -191,7 +194,8 @@ impl Endpoints {
         self.iter().any(|member| Arc::ptr_eq(member, target))
     }
 
-    /// Returns the servers whose state is surveyed and reported for the upstream: those that are up, or else the first.
+    /// Returns the servers that stand for this upstream when its lockout policy is read and its state is reported:
+    /// those that are up, or else the first.
     pub fn representatives(&self) -> Vec<&Arc<Target>> {
         let up: Vec<_> = self.iter().filter(|target| target.state.is_up()).collect();
         if up.is_empty() { self.iter().take(1).collect() } else { up }
@@ -204,7 +208,8 @@ impl Endpoints {
         own.is_some_and(|(_, own)| up().all(|(_, other)| own.tier() <= other.tier()))
     }
 
-    /// Returns the facts that decide the place of this upstream among the others.
+    /// Returns the values, such as priority and weight, that decide this upstream's place in the order in which
+    /// upstreams are tried.
     pub fn candidate(&self, is_usable: fn(&TargetState) -> bool) -> Candidate {
         Candidate {
             priority: self.configured.priority,

@@ -75,7 +75,7 @@ impl Listing {
         }
     }
 
-    /// Returns the listing that follows from this one and an answer.
+    /// Returns the new list of servers that results from this list and a DNS answer.
     pub fn after(&self, answer: Answer, now: ProcessTick) -> Self {
         let mut reading = Reading { before: self, ttl: LONGEST_INTERVAL, problems: Vec::new(), has_failed: false };
         let (servers, left_out) = reading.servers(answer);
@@ -97,8 +97,8 @@ impl Listing {
         problems.dedup();
         problems.truncate(MAX_PROBLEMS);
         let mut unlisted = self.all_unlisted_since(self.empty_since.unwrap_or(now));
-        // Only a lookup ends the grace period. With a timer, a single incomplete response with a TTL of five minutes
-        // would be enough to remove a server.
+        // A server that DNS omits is kept for a grace period, which only a later lookup can end. With a timer, a single
+        // incomplete response with a TTL of five minutes would be enough to remove a server.
         unlisted.retain(|(old, since)| {
             now.since(*since) < UNLISTED_GRACE
                 && !servers.iter().any(|it| it.place == old.place && it.addresses == old.addresses)
@@ -122,7 +122,7 @@ impl Listing {
     }
 }
 
-/// Collects information from the parts of an answer other than their records.
+/// Collects the TTL and the problems of a DNS answer while its records are read.
 struct Reading<'a> {
     before: &'a Listing,
     ttl: Duration,
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_without_an_address_is_dropped_and_reported() {
+    fn an_srv_target_without_an_address_is_dropped_and_reported() {
         let listing = unasked()
             .after(two_targets(found([1], 5)), ProcessTick(0))
             .after(two_targets(Records::Empty), ProcessTick(1));
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_beyond_the_limit_are_counted() {
+    fn addresses_beyond_the_server_limit_are_counted_as_left_out() {
         let listing = unasked().after(addresses(found(1..=70, 5)), ProcessTick(0));
         assert_eq!(listing.servers.len(), 64);
         assert_eq!(listing.remarks(), ["only 64 of 70 servers are used"]);

@@ -6,7 +6,7 @@ use crate::config::Strategy;
 use crate::directory_server::affinity::NameHash;
 use crate::upstream::select::{self, Candidate};
 
-/// The priority and the weight of an SRV record. All addresses of a name have the default.
+/// The priority and the weight of an SRV record. Servers found through A and AAAA records all have the default rank.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rank {
     pub priority: u16,
@@ -19,7 +19,7 @@ impl Rank {
         2 * u32::from(self.priority) + u32::from(self.weight == 0)
     }
 
-    /// Returns the share within the tier.
+    /// Returns this server's share of the clients among the servers of the same priority: its weight, but at least 1.
     pub fn share(self) -> u32 {
         u32::from(self.weight.max(1))
     }

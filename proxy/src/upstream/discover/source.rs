@@ -60,7 +60,8 @@ impl DnsSource {
 }
 
 impl Filter {
-    /// Chooses the best records. Their order in the answer does not matter, so all members of a cluster agree.
+    /// Chooses the best SRV records. Their order in the DNS answer does not matter, so all members of a cluster choose
+    /// the same ones.
     pub fn choose(&self, mut records: Vec<Service>) -> Choice {
         records.sort_by_cached_key(|Service { host, port, priority, weight }| {
             (Rank { priority: *priority, weight: *weight }.tier(), Reverse(*weight), host.clone(), *port)
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn only_targets_in_the_domain_are_accepted() {
+    fn only_srv_targets_in_the_allowed_domain_are_accepted() {
         let filter = Filter { port: None, domain: Some("corp.example".to_owned()) };
         for host in ["dc1.corp.example", "dc1.child.corp.example", "corp.example"] {
             assert_eq!(filter.choose(vec![record(host, 0)]).accepted, [record(host, 0)]);

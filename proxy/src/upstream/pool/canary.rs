@@ -1,4 +1,5 @@
-//! Checks out the connections on which clients test a server that looks empty.
+//! Checks out the connections on which a client's request tests whether a server that appears to have no entries really
+//! has none.
 
 use std::sync::Arc;
 
@@ -12,27 +13,29 @@ use crate::directory_server::target::Target;
 /// Why a bind goes to a server that looks empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Canary {
-    /// A standby has rejected the client's write.
+    /// A standby server has rejected this client's write, so the client needs the primary.
     Writer,
     /// The bind would fail at all other servers.
     LastResort,
 }
 
 impl Pool {
-    /// Checks out a connection to the server that has chosen this bind's name as a canary, or to the server that is the
-    /// bind's last resort.
+    /// Checks out a connection to a server that looks empty, if this bind's name was chosen to test that server, or if
+    /// the bind would fail at all other servers.
     pub async fn checkout_for_canary_login(&self, bind: &Bind) -> Option<(Box<ExclusiveConnection>, Canary)> {
         let (target, canary) = match self.routing.begin_canary_login(bind) {
             Some(chosen) => (chosen, Canary::Writer),
             None => (self.routing.last_resort(bind)?, Canary::LastResort),
         };
         let connection = self.checkout_for_test(&target, Need::SimpleBind(None)).await?;
-        // A last-resort server with several addresses may have one that is certainly empty.
+        // A server that is tried only because all others would fail may have several addresses, and this one may be
+        // known to be empty.
         let is_fit = canary == Canary::Writer || connection.address.health().may_have_users();
         is_fit.then(|| (ExclusiveConnection::new(connection), canary))
     }
 
-    /// Checks out a connection to the standby that anonymous searches are to test, if there is one.
+    /// Checks out a connection to a standby server that may be incomplete, if there is one, so that an anonymous search
+    /// can test whether it has the data.
     pub async fn checkout_for_test_search(&self) -> Option<Box<ExclusiveConnection>> {
         let connection = self.checkout_for_test(&self.routing.standby_for_searches()?, Need::Anonymous).await?;
         let is_fit = connection.address.health().can_be_tested_by_search();

@@ -22,7 +22,7 @@ use crate::upstream::check::{self, CheckError, ConnectOptions};
 pub(super) struct ConnectTimeouts {
     /// After this time, the next server or address is tried too.
     pub(super) head_start: Duration,
-    /// An attempt stays open until then, even after its head start.
+    /// A connection attempt stays open until this time, even after the next server or address has begun to be tried.
     pub(super) deadline: ProcessTick,
 }
 
@@ -59,7 +59,8 @@ impl Pool {
         let left = || timeouts.left(self.now());
         let mut silent = None;
         let is_probed_later = |idle: &_| matches!(need, Need::Read(_)) && self.probes_with_read(idle);
-        // If the directory refuses anonymous binds, a new connection still works.
+        // Try an idle connection first. If it cannot be made anonymous because the directory rejects anonymous binds, a
+        // new connection still works.
         if let Some(mut idle) = self.take_idle(target, need, self.now())
             && (is_probed_later(&idle) || self.passes_probe(&mut idle, timeouts.head_start, &mut silent).await)
             && let Some(mut connection) = self.prepared(idle, need, left()).await
@@ -79,7 +80,8 @@ impl Pool {
                     let options = ConnectOptions { needs_probe: silent.is_some(), ..need.connect_options() };
                     break Box::pin(self.open(target, permit, options, timeouts)).await?;
                 }
-                // Closing the granted connection makes room for a new one.
+                // This request needs a new connection. Closing the used one that the pool has granted makes room for
+                // it.
                 Granted::Connection(_) if matches!(need, Need::SecondTry(_) | Need::Unused | Need::Dedicated(_)) => {}
                 Granted::Connection(mut connection) => {
                     if self.passes_probe(&mut connection, timeouts.head_start, &mut silent).await {
@@ -89,7 +91,8 @@ impl Pool {
             }
         };
         // The idle connection was silent, but the server has answered a new one at once. So the server has not paused:
-        // a firewall on the way drops idle connections. Only that may shorten the time for which we keep them.
+        // a firewall on the way drops idle connections. Only such evidence may shorten the time for which the pool
+        // keeps idle connections.
         if let Some(idle) = silent.filter(|_| self.now().since(began) < 2 * PROBE_TIMEOUT) {
             target.state.observe_idle_close(idle, self.now());
         }
@@ -202,7 +205,7 @@ impl Pool {
 
     /// Limits the connection attempts at a server that is down. Otherwise every waiting client would hold a socket to a
     /// frozen server, and fill its backlog. An attempt gives its permit back at once if the server has answered while
-    /// it waited, so the first success lets all others go on.
+    /// the attempt was waiting, so the first success lets all others go on.
     async fn wait_for_connect_permit<'t>(
         &self,
         target: &'t Target,
@@ -260,7 +263,7 @@ impl Pool {
     }
 }
 
-/// A waiter's right to the connection that is set aside for it.
+/// A waiting session's claim to the connection that the pool has set aside for it.
 #[must_use]
 struct Claim<'p> {
     pool: &'p Pool,
@@ -274,7 +277,7 @@ impl Claim<'_> {
 }
 
 /// Returns an unclaimed connection to the pool. The wait is dropped if another server answers first, perhaps just after
-/// a connection was set aside for it, which would otherwise stay there for ever.
+/// a connection was set aside for it, and that connection would otherwise stay reserved forever.
 impl Drop for Claim<'_> {
     fn drop(&mut self) {
         if let Some(connection) = self.take() {

@@ -23,13 +23,13 @@ use crate::upstream::targets::Tier;
 /// count against a server that has had no chance.
 const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
 
-/// A server, with its tier in the order.
+/// A server, with the tier (such as down or degraded) that decides how early it is tried.
 type RankedTarget = (Arc<Target>, Tier);
 
 struct Attempt<'s, F> {
     server: &'s RankedTarget,
     checkout: Pin<Box<F>>,
-    /// True once its head start is over.
+    /// True once this connection attempt has taken so long that the next server may be tried too.
     is_overdue: bool,
 }
 
@@ -95,8 +95,9 @@ impl Pool {
         }
     }
 
-    /// The order of the servers is decided before a wait of up to several seconds, when it is not yet known which
-    /// address will answer. So only the connection itself shows whether it leads to an empty server.
+    /// Returns whether the connection leads to a server address that lacks entries while a better one exists. The order
+    /// of the servers is decided before a wait of up to several seconds, when it is not yet known which address will
+    /// answer. So only the connection itself shows whether it leads to an empty server.
     #[inline]
     pub(super) fn is_outranked(&self, connection: &UpstreamConnection) -> bool {
         self.routing.borrow_targets().is_outranked(&connection.address, || self.now())
@@ -104,7 +105,8 @@ impl Pool {
 
     /// Returns how much longer `next` must wait, if it is a standby and a server of the best priority may still answer.
     ///
-    /// The caller asks again after each head start, so the wait also ends when that server is found to be down.
+    /// The caller asks again at each interval after which a further server may be tried, so the wait also ends when
+    /// that server is found to be down.
     #[inline]
     fn standby_wait<F>(
         &self,
@@ -122,9 +124,9 @@ impl Pool {
         (!wait.is_zero()).then_some(wait)
     }
 
-    /// Checks out a connection to `target` together with a slot, so that the client can keep it. Without a free slot
-    /// the server counts as full, and the next one is tried. A bind that `Affinity` ties to this server goes on without
-    /// one.
+    /// Checks out a connection to `target` together with a slot, which is the permission to keep the connection after a
+    /// bind. Without a free slot the server counts as full, and the next one is tried. A bind that `Affinity` ties to
+    /// this server proceeds without a slot.
     pub(super) async fn checkout_with_slot(
         &self,
         target: &Arc<Target>,
@@ -139,15 +141,17 @@ impl Pool {
     }
 }
 
-/// Returns whether a server of this tier is tried, now that the `overdue` ones have had their head start.
+/// Returns whether a server of this health tier may be tried, now that the `overdue` servers have not answered in the
+/// time that they had to themselves.
 fn may_begin<'s>(
     tier: Tier,
     need: Need,
     mut overdue: impl Iterator<Item = &'s RankedTarget>,
     full: &[&RankedTarget],
 ) -> bool {
-    // A full server works, so queueing there is better than trying one that is down or degraded. With `Affinity` a bind
-    // does not even go on to a healthy one, which would count the account's failures separately.
+    // A server whose connections are all in use still works, so queueing there is better than trying one that is down
+    // or degraded. With `Affinity` a bind does not even go on to a healthy one, which would count the account's
+    // failures separately.
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
     // A degraded server is not tried while a better one may still answer. If the primary pauses, an empty replica would
     // win the race and reject a correct password with 49. That is worse than waiting.

@@ -15,12 +15,13 @@ use crate::directory_server::target::Target;
 use crate::directory_server::target::permits::{Grant, Handover};
 use crate::net::stream::Liveness;
 
-/// How long a connection that sharing has made unnecessary is kept for the next login before it is closed.
+/// How long a connection is kept for the next login before it is closed, if its session has switched to shared
+/// connections and no longer needs it.
 const SURPLUS_IDLE_TIMEOUT: Duration = Duration::from_millis(800);
 
 impl Pool {
-    /// Takes back a connection that sharing has made unnecessary. Unless a session needs it soon, it is closed, down to
-    /// `spare` idle connections to its server.
+    /// Takes back a connection whose session has switched to shared connections. Unless a session needs it soon, it is
+    /// closed, down to `spare` idle connections to its server.
     pub(in crate::upstream) fn take_back_surplus(self: &Rc<Self>, mut connection: UpstreamConnection, spare: usize) {
         connection.is_surplus = true;
         self.take_back(connection);
@@ -67,7 +68,8 @@ impl Pool {
             connection.target.observe(&connection.address, Observation::Answered);
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
-        // Dropped last, so that the session that gets the slot also finds the connection.
+        // The slot is the permission to keep a connection. Drop it last, so that the session that gets the slot next
+        // also finds the connection in the pool.
         let _slot = connection.slot.take();
         let name = connection.target.name.clone();
         match connection.target.state.capacity.permits.next_local(self.worker, now) {
@@ -89,7 +91,8 @@ impl Pool {
         }
     }
 
-    /// Closes one idle connection to `upstream`, because a session waits for a permit. Returns whether there was one.
+    /// Closes one idle connection to `upstream`, because a session waits for room under the connection limit. Returns
+    /// whether there was one.
     pub fn close_one_idle(&self, upstream: &str) -> bool {
         let shed = self.idle.borrow_mut().get_mut(upstream).and_then(|idle| (!idle.is_empty()).then(|| idle.remove(0)));
         shed.is_some()

@@ -1,8 +1,8 @@
 //! The connection pool of one worker, from which its sessions check out upstream connections.
 //!
 //! [`Pool::checkout`] is the entry point. `failover` goes through the servers, `checkout` finds a connection to one of
-//! them, and `idle` takes it back. Every connection needs a *permit*, and one that a client keeps also needs a *slot*,
-//! of which there are fewer. The difference is reserved for binds.
+//! them, and `idle` takes it back. Every open connection needs a *permit*. A connection that a client keeps after its
+//! bind also needs a *slot*. There are fewer slots than permits, and the remaining connections are reserved for binds.
 
 mod canary;
 mod checkout;
@@ -41,10 +41,10 @@ use crate::metrics::Metrics;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     /// A simple bind is sent first, so the connection may have any identity before it. If the strategy sends all binds
-    /// of one name to one server, this is the name.
+    /// of one name to one server, the variant holds the hash of that name.
     SimpleBind(Option<NameHash>),
-    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. The connection may be checked out without its
-    /// probe, which that read then carries.
+    /// Like [`Need::SimpleBind`], but [`Pool::read_account`] comes first. An idle connection may be checked out before
+    /// it is probed for liveness, because the probe is then sent together with that account read.
     Read(Option<NameHash>),
     /// Like [`Need::SimpleBind`], on a new connection.
     SecondTry(Option<NameHash>),
@@ -55,7 +55,8 @@ pub enum Need {
     Anonymous,
     /// Like [`Need::Anonymous`], on a connection that no client has used.
     Unused,
-    /// Everything that one client will send, on a new connection. The name is that of [`Need::SimpleBind`].
+    /// A new connection for everything that one client will send. The name hash has the same meaning as in
+    /// [`Need::SimpleBind`].
     Dedicated(Option<NameHash>),
 }
 
@@ -93,9 +94,9 @@ impl Need {
 
 /// How long idle anonymous sessions may take to give their connections back.
 const SLOT_RETURN_WAIT: Duration = Duration::from_millis(20);
-/// `connectTimeoutSeconds` is divided into the head starts of at most this many servers. With 64 servers from DNS, each
-/// would otherwise get 47 ms, and one that only needs its time for the handshake would be overtaken and counted as
-/// failing.
+/// Each server gets a head start: a share of `connectTimeoutSeconds` that passes before the next server is tried too.
+/// The timeout is divided among at most this many servers. With 64 servers from DNS, each would otherwise get 47 ms,
+/// and one that merely needs longer for its handshake would be overtaken and counted as failing.
 const MAX_HEAD_STARTS: u32 = 4;
 
 /// Why no connection was checked out. No client request was sent to a directory.
@@ -104,7 +105,7 @@ pub enum CheckoutError {
     /// Every connection is in use, and none became free in time.
     #[error("all connections to the directory are in use")]
     Busy,
-    /// The client may not keep a connection, and no other client gave one back in time.
+    /// Other clients hold all the connections that may be kept beyond a bind, and none of them gave one back in time.
     #[error("{0}; raise upstreamPolicy.maxConnections")]
     Held(#[from] HeldByClients),
     /// No upstream can be reached.
@@ -129,7 +130,7 @@ pub struct Pool {
     pub routing: Routing,
     reclaim: Box<dyn Fn(ReclaimRequest)>,
     idle: RefCell<HashMap<Arc<str>, Vec<UpstreamConnection>>>,
-    /// Connections reserved for one waiter each, by upstream and the waiter's serial number.
+    /// Connections that are each reserved for one waiting session, by upstream and by that session's serial number.
     set_aside: RefCell<HashMap<(Arc<str>, u64), UpstreamConnection>>,
     closes_surplus: Cell<bool>,
     /// True while a task tops up the spare connections of the service account.
@@ -188,8 +189,8 @@ impl Pool {
     /// session waits for the first of them. With `Affinity`, a bind waits for the server of its name, because another
     /// server would count a failure separately.
     ///
-    /// Otherwise the session's `last` server comes first while it is fit for new clients. An application that has just
-    /// added an entry would not find it at a replica that is a moment behind.
+    /// Unless `Affinity` decides, the session's `last` server comes first while it is fit for new clients. An
+    /// application that has just added an entry would not find it at a replica that is a moment behind.
     pub async fn checkout(
         &self,
         need: Need,
@@ -233,8 +234,8 @@ impl Pool {
         {
             servers[..=place].rotate_right(1);
         }
-        // The servers of the best tier share the time. With the default of 3 s, the second of two is tried 1.5 s after
-        // the first.
+        // The healthiest servers share the connect timeout. With the default of 3 s, the second of two servers is tried
+        // 1.5 s after the first.
         let best = servers.iter().take_while(|(_, tier)| *tier == servers[0].1).count();
         let timeouts = ConnectTimeouts {
             head_start: connect_timeout / u32::try_from(best).unwrap_or(u32::MAX).clamp(1, MAX_HEAD_STARTS),
@@ -247,9 +248,9 @@ impl Pool {
         let Some(first) = full.first() else { return Err(CheckoutError::Unavailable) };
         let checked_out = match need {
             Need::SimpleBind(_) | Need::Read(_) | Need::SecondTry(_) | Need::OpaqueBind => {
-                // Try without a slot, on the connections that are reserved for binds. The client may not keep such a
-                // connection, but many only want to check a password, and they must not fail because others stay
-                // connected.
+                // Other clients hold all the connections that may be kept, so try those that are reserved for binds.
+                // The client may not keep such a connection, but many clients only want to check a password, and they
+                // must not fail because others stay connected.
                 for target in &full {
                     if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await
                         && !self.is_outranked(&connection)
@@ -293,8 +294,8 @@ struct Waiting<'a> {
 
 impl<'a> Waiting<'a> {
     fn for_connection(pool: &'a Pool, target: &'a Target) -> Self {
-        // The reclaim request reaches every session. Sessions that become idle later check for themselves whether
-        // others are waiting.
+        // The request to give idle connections back reaches every session, so it is sent only once. Sessions that
+        // become idle later check for themselves whether others are waiting.
         if target.state.capacity.start_waiting() {
             (pool.reclaim)(ReclaimRequest::ReturnIdle);
         }

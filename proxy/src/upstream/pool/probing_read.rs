@@ -24,7 +24,7 @@ pub type ProbedRead = Result<Result<AccountState, ReadError>, FailedProbe>;
 /// An idle connection that has answered neither the probe nor the read. The read may be repeated on another.
 pub struct FailedProbe {
     target: Arc<Target>,
-    /// For how long the connection had been idle, if it was silent and not reset.
+    /// How long the connection had been idle, if it gave no answer. `None` if it was reset.
     silent_after: Option<Duration>,
     at: ProcessTick,
 }
@@ -92,7 +92,7 @@ impl Pool {
         FailedProbe { target, silent_after: is_silent.then_some(idle_time), at: now }
     }
 
-    /// Draws a conclusion from the connection that replaced an unresponsive one. If the same server has answered it at
+    /// Learns from the connection that replaced an unresponsive one. If the same server has answered the replacement at
     /// once, that server has not paused: a device on the network path drops idle connections.
     pub fn note_replacement(&self, failed: &FailedProbe, replacement: &ExclusiveConnection) {
         let (state, now) = (&failed.target.state, self.now());

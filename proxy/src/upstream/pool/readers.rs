@@ -15,10 +15,12 @@ use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::target::{Target, idle_limit};
 use crate::service_account::ServiceAccount;
 
-/// A worker replaces each connection that a read uses, until it has this many idle ones at the server.
+/// A worker replaces each service account connection that an account read uses up, until it has this many idle ones at
+/// the server.
 pub(super) const MAX_SPARES_OF_WORKER: usize = 4;
-/// Without reads, a process keeps one spare connection per worker at each server, within these bounds. A worker can use
-/// only its own connections, and one that has none gets a spare after its first read.
+/// The bounds for the number of spare connections that are logged in as the service account. Without account reads, a
+/// process keeps one per worker at each server, within these bounds. A worker can use only its own connections, and one
+/// that has none gets a spare after its first account read.
 const SPARES_OF_PROCESS: RangeInclusive<usize> = 8..=32;
 
 impl Pool {
@@ -32,18 +34,19 @@ impl Pool {
         freshest(idle, self.now(), |_, connection| connection.can_read(service_account) == can_read)
     }
 
-    /// Returns the index of the idle connection to a slow server for a bind that needs no read.
+    /// Returns the index of the best idle connection to a slow server for a bind that is not preceded by an account
+    /// read.
     ///
-    /// It avoids the service account's connections, because the bind would end their login. It takes one of them only
-    /// if any other connection would need a probe first, which costs the client a round trip. That happens after some
-    /// mistyped passwords, when only the connections that reread those accounts have answered recently.
+    /// The function avoids the service account's connections, because the bind would end their login. It takes one of
+    /// them only if every other connection would need a probe first, which costs the client a round trip. That happens
+    /// after some mistyped passwords, when only the connections that reread those accounts have answered recently.
     pub(super) fn best_slow_for_bind(&self, idle: &[UpstreamConnection], now: ProcessTick) -> Option<usize> {
         let is_ready = |place: &usize| !idle[*place].needs_idle_probe(now);
         let other = self.freshest_slow(idle, false);
         other.filter(is_ready).or_else(|| self.freshest_slow(idle, true).filter(is_ready)).or(other)
     }
 
-    /// Returns true if a read would be faster on a connection of the pool than on this one.
+    /// Returns true if an account read would be faster on a connection of the pool than on this one.
     pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
         let Some(service_account) =
             self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
@@ -53,8 +56,9 @@ impl Pool {
         !own.connection.can_read(service_account.id()) && self.idle_readers(own.target(), &service_account) > 0
     }
 
-    /// Starts a replacement for the connection on which a session reads. Logins that are still under way are not
-    /// counted, so under load the number of the service account's connections grows with the demand.
+    /// Starts opening a service account connection to replace the one on which a session reads an account. Service
+    /// account logins that are still under way are not counted, so under load the number of these connections grows
+    /// with the demand.
     pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
         if let Some(service_account) =
             self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
@@ -79,13 +83,15 @@ impl Pool {
         }
     }
 
-    /// All workers take turns. No client waits for a refill, so refills must not look like a burst of clients, in which
-    /// the service account logs in concurrently and a changed password would fail several times.
+    /// Opens spare connections for the service account. The workers take turns. No client waits for a refill, so
+    /// refills must not behave like a burst of clients, in which the service account logs in concurrently and a changed
+    /// password would fail several times.
     async fn refill(self: Rc<Self>, service_account: Arc<ServiceAccount>, wanted: usize) {
         for target in self.routing.targets().iter() {
             self.keep_readers_open(target, &service_account, wanted).await;
             for _ in 0..wanted {
-                // A worker that waited for a turn it does not need could miss its next keepalive.
+                // Do not wait for a turn to refill if this worker has enough spare connections. The wait could make it
+                // miss the next keepalive on those that it has.
                 if self.idle_readers(target, &service_account) >= wanted
                     || !self.lacks_readers(target, &service_account, wanted)
                 {
@@ -130,7 +136,7 @@ impl Pool {
     fn lacks_readers(&self, target: &Arc<Target>, service_account: &Arc<ServiceAccount>, wanted: usize) -> bool {
         let targets = self.routing.targets();
         target.state.addresses.listed().iter().all(|address| address.distance.has_slow_logins())
-            // A reload may have replaced the reader or the server while the refill waited for its turn.
+            // A reload may have replaced the service account or the server while the refill waited for its turn.
             && targets.service_account.as_ref().is_some_and(|current| Arc::ptr_eq(current, service_account))
             && targets.is_current(target)
             && targets.takes_new_clients(target)
@@ -162,8 +168,8 @@ impl Pool {
 
     async fn log_service_account_in(&self, target: &Arc<Target>, service_account: &ServiceAccount) -> Option<()> {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
-        // Leave the freshest ordinary connection alone. Without it, the next ordinary login would have to wait for a
-        // probe, or use up one of the service account's connections.
+        // Leave the most recently used connection that is not the service account's alone. Without it, the next client
+        // login would have to wait for a probe, or use up one of the service account's connections.
         let idle = self.take_chosen(target, self.now(), |idle| {
             let stays = self.freshest_slow(idle, false)?;
             freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(service_account.id()))
@@ -191,7 +197,7 @@ fn spares_of_worker(worker: usize, workers: usize) -> usize {
     (total / workers + usize::from(worker < total % workers)).min(MAX_SPARES_OF_WORKER)
 }
 
-/// Returns the index of the candidate that has answered last.
+/// Returns the index of the candidate connection on which the server has answered most recently.
 fn freshest(
     idle: &[UpstreamConnection],
     now: ProcessTick,

@@ -1,4 +1,4 @@
-//! Checks out the connection for a login that is redispatched, because it has failed at one address.
+//! Checks out a connection to a different server address for a login that has failed at one address.
 
 use std::sync::Arc;
 

@@ -7,7 +7,8 @@ use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::target::Target;
 use crate::directory_server::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
 
-/// How long a login waits for a slot while other sessions are being asked to share their connections.
+/// How long a login waits for a slot (the permission to keep its connection) while other sessions are being asked to
+/// share their connections.
 const SHARING_WAIT: Duration = Duration::from_secs(1);
 
 impl Pool {
@@ -25,7 +26,8 @@ impl Pool {
         connection.slot.is_some()
     }
 
-    /// Like [`Self::keep`], but waits for sessions that are about to share.
+    /// Like [`Self::keep`], but waits for other sessions that are about to give up their own connections and use shared
+    /// ones.
     pub(in crate::upstream) async fn keep_when_slot_is_free(
         &self,
         ExclusiveConnection { connection, .. }: &mut ExclusiveConnection,
@@ -44,7 +46,8 @@ impl Pool {
         held
     }
 
-    /// Takes a slot of `target` if one is free, or if idle anonymous sessions can give one back in time.
+    /// Takes a slot (the permission to keep a connection) at `target` if one is free, or if idle anonymous sessions can
+    /// give one back in time.
     pub(super) async fn slot_soon(&self, target: &Target, kind: SlotKind) -> Option<SessionSlot> {
         let queue_timeout =
             if target.state.capacity.slots.some_can_be_returned() { SLOT_RETURN_WAIT } else { Duration::ZERO };

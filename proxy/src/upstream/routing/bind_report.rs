@@ -30,7 +30,8 @@ pub struct ForwardedBind<'a> {
 }
 
 impl Routing {
-    /// Notes how a bind on `own` has ended. `has_rule` says whether the negative cache knows an answer.
+    /// Notes how a bind on the connection `own` has ended. `has_rule` says whether the negative cache has a rule for a
+    /// given bind response.
     #[inline]
     pub fn report_bind(
         &self,
@@ -84,8 +85,8 @@ impl Routing {
         address.note_broken_connection(now);
     }
 
-    /// Logs the "no logon server" answer when it has become frequent. Without a better server to compare with, nothing
-    /// else would report it.
+    /// Logs that the directory frequently answers binds with "no logon server". Without a better server to compare
+    /// with, nothing else would report the problem.
     #[cold]
     fn report_no_logon_server(&self, target: &Target, address: &Address, bind: &Bind) {
         let was_watched = target.state.watches_logins();

@@ -1,6 +1,6 @@
 //! Reacts when a standby rejects a write. If the primary is down, it is checked more often. If the primary looks empty,
-//! that client's next login goes there as a canary, and may show that it only hides its entries. The rules are in
-//! [`crate::directory_server::health::canary_login`].
+//! that client's next login is sent to the primary as a test (a canary login), which may show that the primary only
+//! hides its entries. The rules are in [`crate::directory_server::health::canary_login`].
 
 use std::sync::Arc;
 
@@ -31,12 +31,12 @@ impl Routing {
             .is_some_and(|it| it.state.change_health(|health| health.canary_logins.choose(name, now)))
     }
 
-    /// Returns true if a server is skipped only because it looks empty.
+    /// Returns true if a server is skipped only because it appears to have no entries.
     pub fn has_server_that_looks_empty(&self) -> bool {
         self.targets.borrow().iter().any(|target| target.state.only_lacks_entries())
     }
 
-    /// Returns the server that has chosen this bind as a canary, if there is one.
+    /// Returns the server that looks empty and that this bind was chosen to test, if there is one.
     pub(in crate::upstream) fn begin_canary_login(&self, bind: &Bind) -> Option<Arc<Target>> {
         let targets = self.targets();
         let name = NameHash::of(bind.name());
@@ -44,8 +44,8 @@ impl Routing {
         suspects.find(|target| target.state.change_health(|it| it.canary_logins.begin(name))).cloned()
     }
 
-    /// Returns a server that only looks empty, if this bind would fail at all others anyway. Otherwise, a primary that
-    /// never recovers would keep all clients from a working standby.
+    /// Returns a server that looks empty but may have the data, if this bind would fail at all other servers anyway.
+    /// Without this, a primary that never recovers would keep all clients from a working standby.
     pub fn last_resort(&self, bind: &Bind) -> Option<Arc<Target>> {
         if bind.is_simple() && bind.method() == Method::NoPassword {
             // Many clients send an anonymous bind before their search.
@@ -54,7 +54,7 @@ impl Routing {
         let (targets, now) = (self.targets(), self.now());
         let preferred = targets.complete_addresses(now);
         // A server that is too slow for the checks may still be fast enough for its clients, so a bind must have failed
-        // too. One server is enough for that, because those with a worse priority get no binds.
+        // too. A failed bind at one server is enough, because the servers with a worse priority get no binds.
         let fails_anyway = preferred.iter().any(|it| it.has_failed_bind())
             && preferred.iter().all(|it| it.health().is_long_degraded(now));
         if !fails_anyway || bind.method() != Method::Password {
@@ -72,7 +72,8 @@ impl Routing {
         candidates.min_by_key(rank).cloned()
     }
 
-    /// Returns a server that lacks only its `contextCSN`, if an anonymous search would fail at all others.
+    /// Returns a server that counts as incomplete only because it has no `contextCSN`, if an anonymous search would
+    /// fail at all other servers.
     pub fn standby_for_searches(&self) -> Option<Arc<Target>> {
         self.targets.borrow().standby_for_searches(self.now()).cloned()
     }

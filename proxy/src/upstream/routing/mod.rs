@@ -65,7 +65,7 @@ impl Routing {
             return false;
         }
         let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
-        // A reload may replace the target of the same server, but not its state.
+        // Compare the servers by their state objects. A reload may replace a server's `Target`, but keeps its state.
         match targets.upstream_of(name) {
             Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
             None => targets.has_server_of(attached),
@@ -77,14 +77,15 @@ impl Routing {
         self.targets.borrow().has_better_than(own.target(), own.address())
     }
 
-    /// Returns what any session should do about this connection.
+    /// Returns whether a session should stay on this connection or leave it, given the configuration and the health of
+    /// the servers.
     pub fn advice(&self, own: &ExclusiveConnection) -> Advice {
         let Some(route) = &own.connection.route else { return Advice::Stay };
         self.targets.borrow().advice(route, own.connection.opened, self.now())
     }
 
     /// Returns true if `bindproxy reload --force` has removed the server of a connection. A connection that was being
-    /// opened at that moment has no such standing yet, so the configuration decides.
+    /// opened at that moment is not yet recorded as removed, so the configuration decides.
     #[inline]
     pub fn is_revoked<'r>(&self, route: impl FnOnce() -> Option<&'r Route>) -> bool {
         let targets = self.targets.borrow();
@@ -112,7 +113,8 @@ impl Routing {
         tracing::debug!(upstream = %target.name, %error, "cannot connect");
     }
 
-    /// Counts an attempt that was given up after its head start as a timeout.
+    /// Counts a connection attempt as a timeout if it was given up because the time for trying only this server (its
+    /// head start) had passed.
     ///
     /// The attempt is dropped before it can time out by itself. If it did not count, a frozen primary would stay first
     /// in the order until three health checks had failed, and every client until then would wait for the head start.

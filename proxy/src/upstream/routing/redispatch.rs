@@ -15,7 +15,8 @@ use crate::directory_server::target::Target;
 use crate::directory_server::target::addresses::Address;
 
 impl Routing {
-    /// Returns true if so many logins fail at some server that it matters how they end at the others.
+    /// Returns true if so many logins fail at some server that the proxy tracks whether the same logins succeed at the
+    /// other servers.
     pub(super) fn watches_logins(&self) -> bool {
         self.targets.borrow().iter().any(|target| target.state.watches_logins())
     }

@@ -1,4 +1,5 @@
-//! A session's access to the connections of its group. It is used like a socket to the directory.
+//! A session's access to the connections that it shares with its group (the sessions with the same identity). It is
+//! used like a socket to the directory.
 //!
 //! All outstanding requests of a session are on one connection, so the directory gets them in order.
 
@@ -44,7 +45,8 @@ impl Channel {
         Self { membership, queue, connection: shared, has_chosen: false, held: Vec::new(), streaming: 0 }
     }
 
-    /// Gives the connection on which a member has logged in to its group.
+    /// Gives the connection on which a session has logged in to the group of sessions with the same identity, and
+    /// returns the session's channel to the group's connections.
     pub fn in_exchange_for(connection: UpstreamConnection, membership: Membership) -> Self {
         let shared = membership.group.add_connection(membership.login, connection);
         let channel = Self::open(membership, shared);
@@ -68,8 +70,8 @@ impl Channel {
         self.membership.group.kind == Kind::Anonymous
     }
 
-    /// Chooses the connection for the next request. Returns false if the group has none that the session may use, or if
-    /// the session has to get its answers first and then go to another one.
+    /// Chooses the shared connection for the next request. Returns false if there is none that the session may use, or
+    /// if the session must first get its outstanding answers and then switch to another connection.
     pub fn choose_connection(&mut self) -> bool {
         if !self.has_chosen && self.queue.is_busy() && self.should_make_room() {
             return false;
@@ -104,11 +106,12 @@ impl Channel {
         self.connection.is_paged_by(&self.queue)
     }
 
-    /// Waits for the right to page on a connection (a paging place), long enough for an abandoned one to expire.
-    /// Returns false if none became free. No request of the session may be outstanding.
+    /// Waits for the right to run paged searches on a shared connection (a paging place), long enough for another
+    /// client's abandoned place to expire. Returns false if none became free. No request of the session may be
+    /// outstanding.
     pub async fn take_paging_place(&mut self) -> bool {
         let (group, queue) = (&self.membership.group, &self.queue);
-        // The client has abandoned whatever is left.
+        // Any requests of this session that are still on the connection have been abandoned by the client.
         self.connection.leave(queue);
         group.start_paging(queue);
         let granted = poll_fn(|cx| {
@@ -125,8 +128,8 @@ impl Channel {
         self.has_paging_place()
     }
 
-    /// Restarts the timeout for requesting the next page. `endings` are sent if the session gives up its paging place
-    /// now.
+    /// Restarts the timeout for requesting the next page. `endings` are the requests that end the session's open paged
+    /// searches. They are sent if the session now gives up its turn to run paged searches on the connection.
     pub fn note_page(&self, endings: Vec<Vec<u8>>, now: ProcessTick) {
         if self.has_paging_place()
             && let PagingPlace::Taken(_, progress) = &mut *self.connection.paging.borrow_mut()
@@ -142,17 +145,17 @@ impl Channel {
         }
     }
 
-    /// Takes a connection out of the group, if the other sessions can do without it.
+    /// Takes one of the shared connections for this session's exclusive use, if the other sessions can do without it.
     pub async fn claim(&self) -> Option<Box<ExclusiveConnection>> {
         self.membership.group.claim(&self.queue).await.map(ExclusiveConnection::new)
     }
 
-    /// Returns whether the client left more answers unread than it may.
+    /// Returns whether the client is being disconnected because it left more answers unread than it may.
     pub fn is_cut_off(&self) -> bool {
         self.queue.interruption.get() == Some(Interruption::CutOff)
     }
 
-    /// Returns whether the group has a connection that the session may use.
+    /// Returns whether there is a shared connection that this session may use.
     pub fn has_connection(&self) -> bool {
         self.membership.group.choose(&self.queue).is_some()
     }
@@ -183,7 +186,7 @@ impl Channel {
         }
     }
 
-    /// Ready when no requests wait.
+    /// Ready when none of the session's requests is waiting to be sent.
     pub fn poll_flush(&mut self, cx: &Context<'_>) -> Poll<io::Result<()>> {
         self.queue.register(cx);
         if self.is_cut_off() {

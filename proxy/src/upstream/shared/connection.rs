@@ -36,21 +36,21 @@ const MAX_GATHERING_ROUNDS: u8 = 3;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     Serving,
-    /// Finishes its answers, and then goes to a session that needs a connection of its own.
+    /// The connection delivers its outstanding answers, and then goes to a session that needs a connection of its own.
     Claimed,
-    /// Finishes its answers, and then goes back to the pool.
+    /// The connection delivers its outstanding answers, and then goes back to the pool.
     Retiring,
     Ended,
 }
 
-/// The right to run paged searches on a connection. slapd remembers only one for each connection.
+/// The right to run paged searches on a connection. slapd remembers only one paged search for each connection.
 pub enum PagingPlace {
     Free,
     /// In use by a session, with the time of the last page.
     Taken(Rc<ChannelQueue>, Progress),
-    /// The last client has left. The place becomes free as soon as the directory has dropped that client's requests and
-    /// searches, and has answered the proxy's own requests. Otherwise a late page would replace the next client's
-    /// cookie.
+    /// The client that last ran paged searches on this connection has left. The next client may start as soon as the
+    /// directory has dropped that client's requests and searches, and has answered the proxy's own requests. Otherwise
+    /// a late page would replace the next client's cookie.
     Left,
 }
 
@@ -61,14 +61,14 @@ pub struct SharedConnection {
     pub route: Option<Arc<Route>>,
     pub opened: ProcessTick,
     pub role: Cell<Role>,
-    /// False if the server should get no more requests from the group.
+    /// False if this connection's server should get no more requests from the sessions that share it.
     pub is_wanted: Cell<bool>,
     pub paging: RefCell<PagingPlace>,
-    /// The requests that are sent or wait for room. Those for the next write do not count, so that the sessions of one
-    /// round of the event loop choose the same connection.
+    /// The number of requests that were sent or that wait for the in-flight limit. Requests that are buffered for the
+    /// next write do not count, so that the sessions of one round of the event loop choose the same connection.
     pub load: Cell<usize>,
-    /// The login of a session that has been slow to read an answer which is still coming. Other sessions use another
-    /// connection if they can.
+    /// The login serial number of a session that has been slow to read an answer which is still coming. Other sessions
+    /// use another connection if they can.
     pub slow_reader: Cell<Option<Serial>>,
     /// `None` when the connection has ended.
     open: RefCell<Option<Box<Open>>>,
@@ -83,9 +83,10 @@ struct Open {
     requests: Vec<u8>,
     /// The number of rounds for which the next write was put off, and the length of `requests` at the last of them.
     gathered: (u8, usize),
-    /// The sessions whose requests wait for room. They are served round-robin.
+    /// The sessions whose requests wait because the connection is at its limit of requests in flight. They are served
+    /// round-robin.
     waiting_sessions: VecDeque<Rc<ChannelQueue>>,
-    /// `None` if something was written since the last sweep.
+    /// Since when the connection has been idle. `None` if something was written since the last periodic check (sweep).
     idle_since: Option<ProcessTick>,
     /// The sessions whose large requests are not written yet.
     large_senders: Vec<Rc<ChannelQueue>>,
@@ -139,7 +140,8 @@ impl SharedConnection {
         self.is_wanted.get() && self.target.state.is_up()
     }
 
-    /// Returns whether the connection leads to this server. A reload may replace the target of a server, but not its state.
+    /// Returns whether the connection leads to this server. A reload may replace a server's `Target`, but keeps its
+    /// state object.
     pub fn leads_to(&self, server: &Target) -> bool {
         Arc::ptr_eq(&self.target.state, &server.state)
     }
@@ -193,7 +195,8 @@ impl SharedConnection {
             if std::mem::replace(&mut open.expects_paging, true) {
                 return false;
             }
-            // A client may leave while its first page is on the way.
+            // Keep the pool from reusing this connection, because a client may leave while its first page is on the
+            // way.
             open.connection.server_state = ServerState::Lasting;
             let search = build::base_search(1, "", &["1.1"], 0);
             let Ok(Some(peek)) = frame::peek_tolerant(&search, usize::MAX) else { return false };
@@ -204,7 +207,8 @@ impl SharedConnection {
         self.if_open(prepare) == Some(true)
     }
 
-    /// Takes the paging place from its session, and ends the searches that the session has left unfinished.
+    /// Takes the right to run paged searches on this connection from the session that holds it, and ends that session's
+    /// unfinished searches.
     pub fn vacate_paging_place(&self) {
         let PagingPlace::Taken(queue, _) = self.paging.replace(PagingPlace::Left) else { return };
         self.if_open(|open| {
@@ -219,7 +223,7 @@ impl SharedConnection {
         self.if_open(|open| open.connection.slot.take()).flatten()
     }
 
-    /// Sends whole requests. Those for which there is no room wait in the queue.
+    /// Sends whole requests. Those that exceed the connection's limit of requests in flight wait in the queue.
     pub fn send(&self, queue: &Rc<ChannelQueue>, requests: &[u8]) {
         let sent = self.if_open(|open| {
             let mut waiting = queue.waiting.borrow_mut();
@@ -253,14 +257,16 @@ impl SharedConnection {
         }
     }
 
-    /// Applies a changed limit, and keeps the directory from closing an idle connection: without the password, the proxy
-    /// could not replace it.
+    /// Applies a changed limit of requests in flight, and keeps the directory from closing an idle connection: without
+    /// the password, the proxy could not replace it.
     pub fn sweep(&self, now: ProcessTick, max_in_flight: usize, max_idle: Duration) {
         self.if_open(|open| {
             open.max_in_flight = max_in_flight;
-            // Requests that were sent may hold new passwords, and memory is wiped when it is freed.
+            // Free the unused part of the buffer. Requests that were sent may hold new passwords, and memory is wiped
+            // when it is freed.
             open.requests.shrink_to_fit();
-            // The last write may have been a whole sweep before `idle_since`, and the next sweep may be too late.
+            // Add two seconds of margin. This function runs once a second, so the last write may have been a second
+            // before `idle_since`, and the next run may be too late.
             let idle = now.since(*open.idle_since.get_or_insert(now)) + Duration::from_secs(2);
             let is_due = idle >= self.target.state.keep_idle(max_idle, now) && open.multiplexer.outstanding() == 0;
             if is_due && !self.address.after_refusal.closes() {
@@ -281,7 +287,8 @@ impl SharedConnection {
         open.connection.count_as(PoolState::Busy);
         open.connection.message_ids.note_own(open.multiplexer.last_id());
         if self.address.after_refusal.closes() {
-            // The last search may have been refused, and the results on a shared connection are not looked at.
+            // Do not reuse the connection. This server may close it after rejecting a search, and the proxy does not
+            // inspect the results on a shared connection.
             open.connection.server_state = ServerState::Lasting;
         }
         is_clean.then_some(open.connection)
@@ -380,7 +387,8 @@ impl Open {
         }
     }
 
-    /// Takes up to `most` requests for the next write while there is room, and returns the number of their bytes.
+    /// Takes up to `most` requests for the next write while the limit of requests in flight allows it, and returns the
+    /// number of their bytes.
     fn take(&mut self, queue: &Rc<ChannelQueue>, bytes: &[u8], most: usize) -> usize {
         let mut at = 0;
         for _ in 0..most {

@@ -1,4 +1,5 @@
-//! A session's membership in a group. It lasts as long as the session has the group's identity.
+//! A session's membership in a group: the sessions with the same identity, which may share connections. It lasts as
+//! long as the session has that identity.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,8 +15,8 @@ use crate::config::SharingMode;
 use crate::directory_server::target::candidates::Candidate;
 use crate::directory_server::target::{Target, TargetState};
 
-/// While a group shares connections even without a shortage, its idle sessions check at this interval whether they are
-/// due to share.
+/// If sessions are to share connections even without a shortage, idle sessions check at this interval whether it is
+/// time to give up their own connection.
 const REMINDER_INTERVAL: Duration = Duration::from_millis(100);
 
 #[must_use]
@@ -23,7 +24,7 @@ pub struct Membership {
     pub group: Rc<Group>,
     pub login: Serial,
     since: ProcessTick,
-    /// Set while a logged-in member has a connection of its own to this server. Boxed, to keep idle sessions small.
+    /// Set while a logged-in session has a connection of its own to this server. Boxed, to keep idle sessions small.
     offer: Option<Box<(Candidate, Arc<TargetState>)>>,
 }
 
@@ -35,7 +36,8 @@ impl Membership {
         membership
     }
 
-    /// Makes the session a candidate for sharing when `server` is short of connections.
+    /// Makes the session one of those that may be asked to give up their own connection when `server` is short of
+    /// connections.
     pub fn offer_connection_to(&mut self, server: &Target) {
         let candidate = server.state.capacity.candidates.offer(self.group.members.clone(), self.since);
         self.offer = Some(Box::new((candidate, server.state.clone())));
@@ -58,7 +60,8 @@ impl Membership {
         }
     }
 
-    /// Returns whether the group has more members than it may have connections.
+    /// Returns whether there are more sessions with this identity than the number of shared connections that they may
+    /// have.
     pub fn is_one_of_many(&self) -> bool {
         self.group.is_crowded()
     }
@@ -72,7 +75,8 @@ impl Membership {
         self.group.kind == Kind::LoggedIn && self.group.resources.limits.get().mode == SharingMode::WhenNeeded
     }
 
-    /// The shortage may have ended since the session was asked.
+    /// Returns whether the request to switch to a shared connection still applies. The shortage of connections may have
+    /// ended since the session was asked.
     fn is_asked(&self) -> bool {
         self.offer.as_deref().is_some_and(|(candidate, server)| candidate.is_asked() && server.capacity.excess() > 0)
     }
@@ -98,7 +102,8 @@ impl Membership {
         false
     }
 
-    /// One timer for the whole group, because an idle session owns none.
+    /// Starts the timer that reminds idle sessions to switch to shared connections. All sessions with the same identity
+    /// use one timer, because an idle session owns none.
     fn start_reminder(&self) {
         if self.is_one_of_many() && !self.shares_only_when_needed() && !self.group.has_reminder.replace(true) {
             let group = self.group.clone();

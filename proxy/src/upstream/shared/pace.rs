@@ -40,7 +40,8 @@ impl Pacer {
         }
     }
 
-    /// Records that a client that is not slow has received something, or that none is slow.
+    /// Records that the connection is not blocked: a client that reads promptly has received something, or no client is
+    /// slow.
     pub fn unblock(&mut self) {
         self.others_blocked_since = None;
     }
@@ -57,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn other_clients_wait_for_a_slow_one_only_at_its_limit_and_only_briefly() {
+    fn other_clients_wait_for_a_slow_one_only_briefly_and_only_at_its_limit_of_unread_answers() {
         let mut pacer = Pacer::default();
         assert_eq!(pacer.decide(true, false, ProcessTick(0)), Pace::Read);
         assert_eq!(pacer.decide(true, true, ProcessTick(5_000)), Pace::Pause);

@@ -7,8 +7,8 @@ use crate::config::SharingMode;
 use crate::directory_server::target::Target;
 use crate::directory_server::target::candidates::Demand;
 
-/// The interval between rounds. The first sessions of a group that start sharing free no connection, so a shortage
-/// takes several rounds.
+/// The interval between rounds of asking sessions to share connections. The first sessions of an identity that start
+/// sharing free no connection, because theirs become the shared ones. So ending a shortage takes several rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(5);
 
 pub async fn run(resources: &Resources) {
@@ -16,7 +16,8 @@ pub async fn run(resources: &Resources) {
         let targets = resources.pool.routing.targets();
         let has_asked = targets.iter().filter(|target| ask(resources, target)).count() > 0;
         drop(targets);
-        // Sleep even without a shortage, so that a burst of logins triggers at most one round per interval.
+        // Sleep even without a shortage, so that a burst of logins triggers at most one round of requests to share
+        // connections per interval.
         tokio::time::sleep(ROUND_INTERVAL).await;
         if !has_asked {
             resources.pool.shortage.notified().await;
@@ -41,7 +42,7 @@ fn ask(resources: &Resources, target: &Target) -> bool {
     capacity.candidates.ask(demand, resources.pool.now())
 }
 
-/// Returns whether a session that finds no room at `target` is likely to get some if it waits.
+/// Returns whether a session that finds all connections to `target` taken is likely to get one if it waits.
 pub fn may_free_slot(resources: &Resources, target: &Target) -> bool {
     let limits = resources.limits.get();
     matches!(limits.mode, SharingMode::WhenNeeded | SharingMode::SameCredentials)

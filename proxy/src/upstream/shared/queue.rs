@@ -12,8 +12,8 @@ use crate::directory_server::target::Target;
 /// Room for an entry and its result.
 const INITIAL_BUFFER_BYTES: usize = 1024;
 const MAX_SPARE_BUFFERS: usize = 32;
-/// Extra memory above the limit for all clients together. A connection may have read up to 128 KiB for its slow client
-/// before it pauses.
+/// Extra memory above the limit on the unread answers of all clients together. A connection may have read up to 128 KiB
+/// for its slow client before it pauses.
 const HEADROOM_BYTES: usize = 8 << 20;
 
 /// Orders the logins of a worker. A connection has the number of the bind that was sent on it.
@@ -39,9 +39,9 @@ pub struct ChannelQueue {
     /// The number of requests on the connection whose answers have not arrived completely.
     pub in_flight: Cell<u32>,
     pub interruption: Cell<Option<Interruption>>,
-    /// The requests that end the session's open paged searches.
+    /// The requests that would end the session's unfinished paged searches.
     pub endings: Cell<Box<[Vec<u8>]>>,
-    /// The task of a connection that has paused for this session.
+    /// The waker of a shared connection that has paused reading until this session catches up.
     paused: Cell<Option<Waker>>,
     answers: RefCell<Vec<u8>>,
     /// The number of bytes in `answers` that the session has read.
@@ -55,9 +55,9 @@ pub struct ChannelQueue {
 #[derive(Default)]
 pub struct Backlog {
     bytes: Cell<usize>,
-    /// The queues that may have more than [`WHOLE_ANSWER_BYTES`].
+    /// The queues that may have more unread bytes than [`WHOLE_ANSWER_BYTES`].
     long: RefCell<Vec<Weak<ChannelQueue>>>,
-    /// The clients that were cut off and are not counted in the metrics yet.
+    /// The number of clients that were disconnected for reading too slowly, and are not counted in the metrics yet.
     pub cut_off: Cell<u64>,
     /// Empty buffers for the next answers.
     spare: RefCell<Vec<Vec<u8>>>,
@@ -106,7 +106,7 @@ impl ChannelQueue {
         self.answers.borrow().len() - self.read.get()
     }
 
-    /// Returns whether the session has left more than one usual answer unread.
+    /// Returns whether the session has left more bytes unread than an answer of the usual size has.
     pub fn is_slow(&self) -> bool {
         self.unread() > WHOLE_ANSWER_BYTES
     }
@@ -124,7 +124,8 @@ impl ChannelQueue {
 
     /// Stops delivering answers to a client that reads too slowly.
     pub fn cut_off(&self) {
-        // Enough to complete a usual message, so that the client can read the notice of disconnection behind it.
+        // Keep enough bytes to complete a message of the usual size, so that the client can read the notice of
+        // disconnection that follows it.
         self.keep_only(WHOLE_ANSWER_BYTES);
         self.interruption.set(Some(Interruption::CutOff));
         self.backlog.cut_off.set(self.backlog.cut_off.get() + 1);
@@ -211,7 +212,7 @@ impl Backlog {
         self.spare.take();
     }
 
-    /// Returns false if no session is slow.
+    /// Returns false if no session is slow to read its answers.
     pub fn may_have_slow(&self) -> bool {
         !self.long.borrow().is_empty()
     }

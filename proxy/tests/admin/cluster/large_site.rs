@@ -102,7 +102,7 @@ fn a_typo_does_not_list_a_fixed_phone_as_an_offender_again() {
 }
 
 #[test]
-fn explain_finds_an_old_password_in_the_cache_after_its_device_was_evicted() {
+fn explain_finds_an_old_password_in_the_cache_after_its_device_was_evicted_from_the_statistics() {
     let cluster = Cluster::new(&TWO_OTHERS);
     let member = cluster.member("corp-1");
     member.gets("uid=alice", "old", 1, 2);

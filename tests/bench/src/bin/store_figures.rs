@@ -1,4 +1,4 @@
-//! Measures the failed-bind store, for `make bench ONLY=store`.
+//! Measures the negative cache's store, for `make bench ONLY=store`.
 
 use std::hint::black_box;
 use std::net::{IpAddr, Ipv4Addr};
@@ -14,7 +14,7 @@ use bindproxy_core::store::{
 use bindproxy_core::time::Tick;
 
 const ENTRIES: u32 = 1_000_000;
-/// More than [`ENTRIES`], because names are not spread evenly over the shards.
+/// The cache's capacity. It is larger than [`ENTRIES`], because names are not spread evenly over the shards.
 const ROOM: u32 = 1_100_000;
 const START: Tick = Tick(3_600_000);
 

@@ -20,7 +20,7 @@ const FORMATS: [&str; 2] = ["OCSF", "ECS"];
 const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 
 impl Bench {
-    /// `baseline` is a program that has no access log.
+    /// Measures the cost of the access log. `baseline` is a build of the proxy that has no access log.
     pub fn access_log(&mut self, baseline: Option<&Path>) -> Result<()> {
         let directory = canned(&self.yard)?;
         self.cpu_of_access_log(&directory)?;

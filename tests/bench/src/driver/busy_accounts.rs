@@ -1,6 +1,7 @@
 //! Many logins of one account with the soft lockout, which limits how many of them are in flight.
 //!
-//! OpenLDAP locks after five failures. Each login is a new connection in clear text, and its time counts from when it was due.
+//! OpenLDAP locks after five failures. Each login is a new connection in clear text, and its time counts from its
+//! scheduled start.
 
 use std::net::SocketAddr;
 use std::thread::sleep;
@@ -29,7 +30,8 @@ const BURST_LOGINS: u32 = 20;
 const ALLOWED_WAIT_MILLISECONDS: f64 = 150.0;
 /// The allowed timing noise for an account whose logins should not wait at all.
 const NOISE_MILLISECONDS: f64 = 10.0;
-/// At a distant server, a proxy needs this long after its survey to log the service account in ahead of time.
+/// At a distant server, a proxy needs this long after it has read the lockout policy to log the service account in
+/// ahead of time.
 const WARM_UP: Duration = Duration::from_millis(1_500);
 
 const SOFT_LOCKOUT: &str = "softLockout: {reserve: 2}";
@@ -41,7 +43,7 @@ const SERVICE_USER: usize = 1;
 
 /// How the logins of one account went.
 struct Seen {
-    /// In ascending order.
+    /// The durations of the logins, in ascending order.
     milliseconds: Vec<f64>,
     /// By how much [`UNPROTECTED`] rose at all members together.
     unprotected: f64,

@@ -14,7 +14,7 @@ const ROUND_TRIP: Duration = Duration::from_millis(100);
 /// Long enough for three health checks.
 const WARM_UP: Duration = Duration::from_secs(11);
 const REST: Duration = Duration::from_secs(4);
-/// Longer than `directory.checkSeconds`, so that no read serves two attempts of a device.
+/// Longer than `directory.checkSeconds`, so that no account read serves two attempts of a device.
 const DEVICE_PAUSE: Duration = Duration::from_millis(2_500);
 const MORNING: Duration = Duration::from_secs(40);
 const PEOPLE: usize = 200;
@@ -77,7 +77,8 @@ impl Bench {
     }
 }
 
-/// Each person logs in five times, 3 % of the logins follow a typo, and 5 % of the people have a stale device.
+/// Each person logs in five times, 3 % of the logins follow a typo, and 5 % of the people have a device that sends an
+/// old password.
 fn morning() -> Vec<Login> {
     let mut logins = Vec::new();
     for number in 0..5 * PEOPLE {

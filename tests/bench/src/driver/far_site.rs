@@ -44,8 +44,8 @@ pub(super) struct Login {
 }
 
 impl Way {
-    /// Returns whichever of the two values applies to this configuration of the proxy, or `None` for the systems that
-    /// it is compared with.
+    /// Returns the value for this configuration of the proxy: with the defaults, or with soft lockout. Returns `None`
+    /// for a direct connection and for HAProxy.
     pub(super) fn choose(self, [defaults, soft_lockout]: [f64; 2]) -> Option<f64> {
         match self {
             Self::Directly | Self::Haproxy => None,

@@ -48,7 +48,7 @@ pub enum Unit {
     Latency,
 }
 
-/// A figure, with one sample of each round.
+/// A measured quantity, with one sample from each round of the benchmark.
 #[derive(Clone, Debug, Serialize)]
 pub struct Figure {
     pub work: String,
@@ -57,7 +57,7 @@ pub struct Figure {
     pub target: Target,
     /// One value of each round.
     pub samples: Vec<f64>,
-    /// Absolute values, or a remark.
+    /// The text shown beside the figure: the absolute values behind a ratio, or a remark.
     pub seen: String,
 }
 
@@ -89,7 +89,8 @@ impl Figure {
             .collect();
         let least = |system: &str| number(extremes(&values(system)).0);
         let mut seen = format!("{} / {}", number(median(&values(ours))), number(median(&values(theirs))));
-        // The least disturbed window is the best estimate of the cost on a quiet machine.
+        // Show the lowest CPU time too. The measurement that other programs disturbed least is the best estimate of the
+        // cost on a quiet machine.
         if unit == Unit::CpuTime {
             write!(seen, ", least {} / {}", least(ours), least(theirs)).ok();
         }
@@ -198,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_uses_the_median_and_missing_data_does_not_meet_the_target() {
+    fn a_target_is_judged_by_the_median_and_is_missed_without_data() {
         assert_eq!(figure(Target::AtLeast(0.9), &[0.5, 0.95, 1.2]).verdict(), "met");
         assert_eq!(figure(Target::AtMost(1.15), &[1.1, 1.2, 1.3]).verdict(), "MISSED");
         assert_eq!(figure(Target::AtMost(1.15), &[]).verdict(), "NO DATA");

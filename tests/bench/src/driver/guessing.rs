@@ -22,7 +22,7 @@ use super::works::{Bench, cpu_of};
 
 const BLOCKED: &str = "stopped";
 const CACHED: &str = "cached";
-/// Each connection of the comparison has one account of its own.
+/// The number of connections. Each one binds to an account of its own.
 const CONNECTIONS: usize = 32;
 /// More than the default of `extraGuesses` allows.
 const GUESSES: usize = 60;
@@ -31,7 +31,7 @@ const CHECK_SECONDS: u64 = 2;
 const BLOCKED_BINDS: usize = 10_000;
 
 impl Bench {
-    /// `baseline` is a program that has no guess limit.
+    /// Measures the cost of the guess limit. `baseline` is a build of the proxy that has no guess limit.
     pub fn guessing(&mut self, baseline: Option<&Path>) -> Result<()> {
         let sections = format!("{}\nsoftLockout: {{}}", systems::service_account(&self.yard)?);
         // The warm-up includes the first login of each of the 100 accounts, so only later, ordinary logins are counted.
@@ -64,7 +64,7 @@ impl Bench {
         proxies.iter().try_for_each(|proxy| wait_until_ready(slice::from_ref(proxy)))?;
         let [blocked, cached] = &proxies;
         let arguments = format!("--mode bad-bind --conns {CONNECTIONS}");
-        // Measure the cached case first, while the accounts still have the failure budget for that password.
+        // Measure the cached password first, while soft lockout still lets that incorrect password reach the directory.
         self.load_once(cached, &format!("{arguments} --secs 0.5"))?;
         (0..CONNECTIONS).try_for_each(|user| stop(blocked, user))?;
 
@@ -91,7 +91,8 @@ impl Bench {
         let before = reads()?;
         ensure!(before > 0, "slapd's log shows no read of {name}");
 
-        // About 1,000 binds a second. At full speed, all would be over before a read is due.
+        // About 1,000 binds a second. At full speed, all binds would be over before the account is due to be read
+        // again.
         let connections = 12 / members.len();
         let share = BLOCKED_BINDS.div_ceil(members.len());
         let load =

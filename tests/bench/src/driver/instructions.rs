@@ -16,7 +16,8 @@ use super::yard::Yard;
 
 /// The first operations fill tables and open connections, and are not counted.
 const WARM_UP: u32 = 500;
-/// This many operations are counted for each second of a window: 10,000 by default.
+/// The number of operations that are counted for each second of the configured measuring time. With the default time,
+/// that is 10,000 in total.
 const OPERATIONS_A_SECOND: f64 = 5_000.0;
 
 /// An operation, and the proxy that does it.
@@ -34,12 +35,13 @@ pub(super) struct Operation<'a> {
     pub(super) prepare: fn(&[Running]) -> Result<()>,
     /// Arguments of the load generator.
     pub(super) load: &'a str,
-    /// For a bind, the `decision` that `bindproxy_binds_total` must show for each one that is counted.
+    /// For a bind, the `decision` that `bindproxy_binds_total` must show for each measured bind.
     pub(super) decision: Option<&'a str>,
 }
 
 impl Bench {
-    /// Adds the figure of an operation's instructions, as a multiple of those of `baseline` if there is one.
+    /// Adds a result with the instructions that one operation takes. If there is a `baseline` build of the proxy, the
+    /// result is the ratio to that build's instructions.
     pub(super) fn compare_instructions(
         &mut self,
         work: &str,
@@ -49,7 +51,8 @@ impl Bench {
     ) -> Result<()> {
         let mut ours = Vec::new();
         let mut theirs = Vec::new();
-        // Without a baseline there is no target, and one count is precise enough to show.
+        // Repeat the count only for a comparison with a baseline build. Without one, the result is merely shown and has
+        // no target to meet, so a single count is precise enough.
         for _ in 0..baseline.map_or(1, |_| self.rounds) {
             ours.push(self.instructions(work, &systems::program(&self.yard), operation)?);
             if let Some(baseline) = baseline {
@@ -74,7 +77,8 @@ impl Bench {
         Ok(())
     }
 
-    /// Returns the instructions of one operation. The profiles stay in the yard, in files that begin with `name`.
+    /// Returns the instructions of one operation. The profiles stay in the run's working folder, in files that begin
+    /// with `name`.
     fn instructions(&self, name: &str, program: &Path, operation: &Operation<'_>) -> Result<f64> {
         let Operation { directory, members, sections, prepare, load, decision } = *operation;
         let directory = directory(&self.yard)?;

@@ -1,8 +1,8 @@
 //! `make bench`: starts the systems, runs the rounds, prints the table.
 //!
-//! Order of the files: [`yard`] (files, ports), [`running`] (programs), [`systems`] (what is
-//! compared and how it is configured), [`rounds`] (interleaved windows), [`works`] (what is
-//! measured), [`figure`] (ratios and the table).
+//! Order of the files: [`yard`] (files, ports), [`running`] (programs), [`systems`] (what is compared and how it is
+//! configured), [`rounds`] (interleaved measuring periods), [`works`] (what is measured), [`figure`] (ratios and the
+//! table).
 
 mod access_log;
 mod busy_accounts;
@@ -147,7 +147,8 @@ struct Machine {
 pub fn run(settings: &Settings) -> Result<()> {
     let Settings { rounds, secs, only, out, stand_in, storm_clients, baseline } = settings;
     allow_many_files().context("cannot raise the limit on open files")?;
-    // Best effort: without root the windows are more disturbed, and that is reported.
+    // Raise the priority of this process if possible. Without root that fails, so other programs disturb the
+    // measurements more, and that is reported.
     setpriority_process(None, -10).ok();
     let yard = Yard::new(&out.join("work"))?;
     let mut bench = Bench {
@@ -207,8 +208,8 @@ fn allow_many_files() -> Result<()> {
 /// What a reader must know about the windows before believing them.
 fn remarks(windows: &[Window]) -> Vec<String> {
     let mut remarks = Vec::new();
-    // Leave out the memory workloads: they do not watch every program of the run, and CPU time does not matter for
-    // them.
+    // Leave the memory workloads out of the count of disturbed measurements. They do not track the CPU time of every
+    // program of the run, and CPU time does not matter for them.
     let timed: Vec<_> = windows.iter().filter(|window| !["idle", "spray"].contains(&window.work.as_str())).collect();
     let disturbed = timed.iter().filter(|window| window.outcome.other_cores > DISTURBED_CORES).count();
     if disturbed > 0 {

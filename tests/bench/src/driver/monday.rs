@@ -28,9 +28,9 @@ struct Load {
 
 /// The logins of one rush.
 struct Rush {
-    /// In ascending order.
+    /// The durations of the logins, in ascending order.
     milliseconds: Vec<f64>,
-    /// How many the proxy has disconnected without an answer.
+    /// The number of logins that the proxy has disconnected without an answer.
     unanswered: usize,
 }
 
@@ -39,7 +39,8 @@ impl Bench {
         let direct = self.rush(Way::Directly, MONDAY, MORNING_SECONDS)?;
         self.report_rush("Monday", Way::Directly, &direct, Target::Shown);
         for (way, target) in [
-            // More than 1% of the logins open a connection, which takes as long as a direct login.
+            // The target is the 99th percentile without the proxy, because more than 1% of the logins open a
+            // connection, which takes as long as a direct login.
             (Way::Defaults, Target::about_at_most(direct.percentile(99))),
             (Way::SoftLockout, Target::AtMost(MAX_ROUND_TRIPS * direct.round_trip())),
         ] {
@@ -50,7 +51,8 @@ impl Bench {
         self.start_of_rush(MONDAY, &direct, Target::about_at_most(MAX_ROUND_TRIPS))?;
         // At half the speed, nothing waits long for a core, so this figure needs no margin for noise.
         self.start_of_rush(HALF_SPEED, &self.rush(Way::Directly, HALF_SPEED, 1)?, Target::AtMost(MAX_ROUND_TRIPS))?;
-        // Policy discovery has not finished, and no spare connection is open yet.
+        // Measure right after the proxy starts: it has not read the directory's lockout policy yet, and no spare
+        // connection is open.
         let rush = Rush::at(&Site::start(&self.yard, Way::SoftLockout, MONDAY.round_trip)?, MONDAY, 1)?;
         self.report_rush("first second after a start", Way::SoftLockout, &rush, Target::Shown);
         Ok(())

@@ -16,7 +16,7 @@ const WORK: &str = "neighbours";
 const PEOPLE: &str = "ou=people,dc=example,dc=org";
 const USER: &str = "uid=u00000,ou=people,dc=example,dc=org";
 const PASSWORD: &str = "pw00000";
-/// `timeoutSeconds` of a probe, unless a pod says otherwise.
+/// The default `timeoutSeconds` of a Kubernetes probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Bench {

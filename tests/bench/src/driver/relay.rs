@@ -59,7 +59,7 @@ impl Bench {
         let haproxy = systems::haproxy_failover(&self.yard, closed, behind)?;
         let full = Silent::start()?;
         let silent = systems::relay(&self.yard, SILENT, Some(full.address), behind)?;
-        // The connections of the warm-up find out that the target is silent.
+        // The warm-up lets the proxy find out that the first target does not answer, before the measurement starts.
         let arguments = ["--mode", "login", "--conns", "1", "--warm", "5"];
         let subjects = [healthy, &refused, &haproxy, &silent].map(|front| Subject { front, behind: Some(server) });
         let seen = self.run_whole("relay failover", &arguments, &subjects)?;

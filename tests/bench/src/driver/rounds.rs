@@ -1,4 +1,5 @@
-//! Measures the systems in interleaved windows (A B C, A B C, ...), so that noise on the machine affects all alike.
+//! Measures the systems in short interleaved periods called windows (A B C, A B C, ...), so that noise on the machine
+//! affects all alike.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Stdio};
@@ -10,33 +11,33 @@ use super::running::Running;
 use super::yard::Yard;
 use crate::load::Outcome;
 
-/// A window counts as disturbed if other processes kept more than this many cores busy.
+/// A measuring period counts as disturbed if other processes kept more than this many cores busy.
 pub const DISTURBED_CORES: f64 = 0.3;
 
 pub struct Subject<'run> {
-    /// What clients connect to; gives the subject its name.
+    /// The program that clients connect to. The measured system is named after it.
     pub front: &'run Running,
-    /// The server behind the front, if that is a separate program.
+    /// The directory server behind the program that clients connect to, if it is a separate program.
     pub behind: Option<&'run Running>,
 }
 
-/// The outcomes of one round by the name of the subject.
+/// The results of one round, by the name of the measured system.
 pub type Round = BTreeMap<&'static str, Outcome>;
 
-/// One outcome with its context, for the results file.
+/// The result of one measuring period for one system, with its context, for the results file.
 #[derive(Clone, Debug, Serialize)]
 pub struct Window {
     pub work: String,
     pub system: String,
-    /// From 0.
+    /// The number of the round, counted from 0.
     pub round: usize,
     /// What the load generator printed.
     pub outcome: Outcome,
 }
 
-/// The name under which the front's process is watched.
+/// The name under which the load generator reports the CPU time and memory of the program that clients connect to.
 pub const FRONT: &str = "front";
-/// The name under which the process behind it is watched.
+/// The name under which the load generator reports the CPU time and memory of the directory server behind that program.
 pub const BEHIND: &str = "behind";
 
 /// Runs the load generator with these arguments once.
@@ -56,7 +57,7 @@ pub fn load(yard: &Yard, arguments: &[String], subject: &Subject<'_>) -> Result<
     serde_json::from_slice(&output.stdout).context("loadgen's line")
 }
 
-/// Runs `count` rounds over the subjects and reports each window on stderr.
+/// Measures each system in `count` rounds, and reports each measurement on stderr.
 pub fn rounds(
     yard: &Yard,
     work: &str,

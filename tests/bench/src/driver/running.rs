@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub struct Running {
     pub name: &'static str,
     pub address: SocketAddr,
-    /// Only the proxy has one.
+    /// The address of the admin port. Only the proxy has one.
     pub admin: Option<SocketAddr>,
     child: Child,
 }
@@ -32,7 +32,7 @@ impl Running {
         self.child.id()
     }
 
-    /// Starts the command and waits until it listens; what it writes goes to `NAME.log` in the yard.
+    /// Starts the command and waits until it listens; what it writes goes to `NAME.log` in the run's working folder.
     pub fn start(yard: &Yard, name: &'static str, address: SocketAddr, command: &mut Command) -> Result<Self> {
         let log = yard.file(&format!("{name}.log"));
         let out = File::options().create(true).append(true).open(&log).with_context(|| log.display().to_string())?;

@@ -31,7 +31,7 @@ impl Bench {
         let subjects = [(&canned, None), (&caching, Some(&slapd)), (&haproxy, Some(&slapd)), (&slapd, None)];
         let subjects = subjects.map(|(front, behind)| Subject { front, behind });
         let seen = self.run(WORK, &["--mode", "search", "--conns", "32"], &subjects)?;
-        // In a profile, the two system calls of a hit take 68% of its CPU time. HAProxy needs four.
+        // In a profile, the two system calls of a cache hit take 68% of its CPU time. HAProxy needs four system calls.
         for (other, most) in [("canned", 1.3), ("haproxy", 0.5)] {
             self.ratio(WORK, CPU, Target::about_at_most(most), &seen, [CACHING, other], cpu_of(FRONT));
         }
@@ -51,8 +51,8 @@ impl Bench {
         let unwanted = self.proxy_with("other rule", &directory, GROUPS)?;
         let subjects = [&caching, &plain, &unwanted].map(|front| Subject { front, behind: Some(&directory) });
         let seen = self.run(WORK, &["--mode", "search", "--conns", "32", "--rotate"], &subjects)?;
-        // A miss hashes the search, checks the answer for secret attributes, copies it, and evicts another one. In a
-        // profile, that reduces the share of the system calls from 81% to 69%.
+        // A cache miss hashes the search, checks the answer for secret attributes, copies the answer, and evicts
+        // another one. In a profile, that work reduces the system calls' share of the CPU time from 81% to 69%.
         for (ours, most) in [(caching.name, 1.2), (unwanted.name, 1.01)] {
             self.ratio(WORK, CPU, Target::about_at_most(most), &seen, [ours, plain.name], cpu_of(FRONT));
         }

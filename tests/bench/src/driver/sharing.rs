@@ -71,7 +71,8 @@ impl Bench {
         let seen = self.run_whole("client address", &searches("32", "1", "--users=1"), &beside(&telling))?;
         self.ratio("client address", CPU, Target::Shown, &seen, ["telling", SHARED], cpu_of(FRONT));
 
-        // Beyond the 1.6 KB of an idle connection, a client that shares keeps its identity and a channel to its group.
+        // An idle connection takes 1.6 KB. A client that shares upstream connections also keeps its identity and a
+        // channel to the shared connections.
         for (tls, what, most) in [(false, "plain", 2.5), (true, "TLS", 10.0)] {
             let proxy = self.sharing_proxy("idle", tls, behind, ALWAYS)?;
             thread::sleep(SETTLE);

@@ -19,8 +19,9 @@ const CPU: (&str, Unit) = ("CPU us", Unit::CpuTime);
 const CACHED: &str = "--mode bad-bind --conns 32 --users 8";
 /// Every bind has another name.
 const WRONG: &str = "--mode bad-bind --conns 32 --rotate --users 100000000";
-/// Measured alone, the full tables take 2.6 MiB. The difference between two whole processes varies by another 2 MiB
-/// between runs. A table without a bound would take 40 bytes or more for each of the million passwords.
+/// Measured alone, the full tables of the spraying detection take 2.6 MiB. The difference between two whole processes
+/// varies by another 2 MiB between runs. A table without a bound would take 40 bytes or more for each of the million
+/// passwords.
 const MAX_EXTRA_MIB: f64 = 6.0;
 
 impl Bench {
@@ -55,8 +56,8 @@ impl Bench {
         Ok(())
     }
 
-    /// Fills both tables, the counting table with as many names as it can hold. Then sends random passwords: a million
-    /// with the default window.
+    /// Fills both tables of the spraying detection, the one that counts names per password with as many names as it can
+    /// hold. Then sends random passwords: a million with the default measuring time.
     fn memory_of_spraying(&mut self, directory: &Running) -> Result<()> {
         let (without, with) =
             (self.before(directory, WITHOUT, 1_000, "")?, self.before(directory, SPRAYED, 1_000, REFUSE)?);

@@ -73,7 +73,8 @@ impl Bench {
         self.full_state_file(&yard, Behind { address: slapd.address, tls: false })
     }
 
-    /// The member has a peer without a file, which it must send all failures.
+    /// Measures the memory with a state file that holds a full cache. In the cluster case, the member has a peer
+    /// without a state file, and must send it all failures.
     fn full_state_file(&mut self, yard: &Yard, behind: Behind) -> Result<()> {
         let cluster = Cluster::new(&yard.file("cluster"), "bench/cluster", 2);
         let (member, file) = (cluster.member(0), yard.file("full"));
@@ -86,7 +87,7 @@ impl Bench {
             fs::write(&file, &contents)?;
             let proxy = systems::bindproxy_with(yard, "bindproxy", false, behind, &sections)?;
             let began = Instant::now();
-            // The shards fill unevenly, so the fullest drop a few.
+            // Accept 95% of the failures, because the cache's shards fill unevenly, and the fullest drop a few entries.
             while metric(&proxy, "bindproxy_cache_entries", &[]) < Some(0.95 * FAILURES as f64) {
                 ensure!(began.elapsed() < READ_DEADLINE, "the {role} proxy does not restore its failures");
                 sleep(Duration::from_millis(100));
@@ -116,7 +117,7 @@ fn file_with_failures(key: &[u8; 32]) -> Result<Vec<u8>> {
     Ok(format::seal(&saved, key, [0; 12])?)
 }
 
-/// Megabytes.
+/// The memory of a proxy, in megabytes.
 struct Memory {
     resident: f64,
     peak: f64,

@@ -1,4 +1,5 @@
-//! A reconnect storm: all clients of a dead node come to one member, and then resume their TLS sessions at another.
+//! A reconnect storm: all clients of a dead cluster member reconnect to one member, and then resume their TLS sessions
+//! at another.
 
 use std::{fs, thread};
 
@@ -14,7 +15,7 @@ use crate::process;
 
 /// A round has four storms, and takes most of a minute.
 const MAX_ROUNDS: usize = 2;
-/// The sizing of the manual, for a connection with TLS.
+/// The memory that the manual's sizing advice states for a connection with TLS.
 const CONNECTION_KB: f64 = 10.0;
 const WORKS: [&str; 2] = ["storm", "storm resumed"];
 
@@ -23,7 +24,7 @@ struct Seen {
     storm: Storm,
     kb_before: u64,
     peak_kb: u64,
-    /// Since the start of the first storm.
+    /// The number of failed binds that have reached the directory since the start of the first reconnect storm.
     failed_binds: usize,
 }
 
@@ -33,7 +34,8 @@ type Pair = [Seen; 2];
 impl Bench {
     pub fn storm(&mut self, clients: u32) -> Result<()> {
         let yard = self.yard.with_rsa_key("storm")?;
-        // The default of `maxConnections` has no room for the searchers beside 10,000 clients.
+        // The default of `maxConnections` has no room for the clients that keep searching, in addition to the 10,000
+        // that reconnect.
         let limits = format!("limits: {{maxConnections: {}}}", clients + 2 * SEARCHERS);
         let (mut full, mut resumed) = (Vec::new(), Vec::new());
         for _ in 0..self.rounds.min(MAX_ROUNDS) {
@@ -49,14 +51,14 @@ impl Bench {
         self.figures.extend(figures(WORKS[0], &full, clients));
         self.figures.extend(figures(WORKS[1], &resumed, clients));
         self.figures.push(beside_haproxy(WORKS[1], "share of resumed sessions", Target::AtLeast(1.0), &resumed, share));
-        // The first refusal is remembered for only `firstTTLSeconds`.
+        // Allow two binds, because the device's first failure is cached for only `firstTTLSeconds`.
         let (what, most) = ("device's binds at the directory", Target::AtMost(2.0));
         self.figures.push(beside_haproxy("both storms", what, most, &resumed, |seen| seen.failed_binds as f64));
         Ok(())
     }
 }
 
-/// Starts a directory and two fresh fronts, and sends the same crowd of clients to one after the other.
+/// Starts a directory and two new proxies, and sends the same clients first to one proxy and then to the other.
 fn two_storms(yard: &Yard, clients: u32, start: impl FnOnce(Behind) -> Result<[Running; 2]>) -> Result<[Seen; 2]> {
     let directory = systems::canned_watching(yard, DEVICE)?;
     let [first, second] = start(Behind { address: directory.address, tls: false })?;

@@ -36,7 +36,7 @@ pub struct Front {
 /// The default bound on cache entries.
 pub const DEFAULT_ENTRIES: u32 = 1_000_000;
 
-/// The proxy itself, or with `stand_in` the forwarder in its place.
+/// Starts the proxy or, with `stand_in`, a plain TCP forwarder in its place.
 pub fn bindproxy(yard: &Yard, front: Front, stand_in: bool) -> Result<Running> {
     let Front { tls, behind, entries } = front;
     if stand_in {
@@ -62,7 +62,8 @@ pub fn bindproxy_with_workers(
     start_bindproxy(yard, name, false, behind, sections, command.args(["run", &format!("--workers={workers}")]))
 }
 
-/// Up to three proxies with one worker, whose instructions are in the files `counts` after their end. Several are a cluster.
+/// Starts up to three proxies under callgrind, each with one worker. When they exit, their instruction counts are in
+/// the files `counts`. Several proxies form a cluster.
 pub fn under_callgrind(
     yard: &Yard,
     program: &Path,
@@ -207,7 +208,7 @@ pub fn members<const N: usize>(
     members.try_into().ok().context("an address for each member")
 }
 
-/// What [`members`] are compared with.
+/// Starts a proxy without a cluster, for comparison with the proxies of [`members`].
 pub fn alone(yard: &Yard, behind: Behind) -> Result<Running> {
     let hash_key = yard.write("hash.key", "a hashing key of 32 octets: 012.")?;
     bindproxy_with(yard, ALONE, false, behind, &format!("cache: {{keyFile: {hash_key:?}}}"))
@@ -323,7 +324,8 @@ pub fn account(user: usize) -> (String, String) {
     (format!("uid=u{user:05},ou=people,dc=example,dc=org"), format!("pw{user:05}"))
 }
 
-/// Returns the section with which a proxy reads accounts as the last of the [`USERS`].
+/// Returns the configuration section that makes a proxy read accounts, with the last of the [`USERS`] as its service
+/// account.
 pub fn service_account(yard: &Yard) -> Result<String> {
     let (service_account, password) = account(USERS - 1);
     let file = yard.write("directory.password", &password)?;

@@ -51,7 +51,7 @@ impl Bench {
             let times = on_schedule(schedule, |number, _| time_login(&proxy, account(number % accounts), 0))?;
             Ok(times.into_iter().sum::<Result<Duration>>()?.as_secs_f64() / STEADY_LOGINS as f64)
         };
-        // Opens the connections.
+        // This first run only opens the connections, and is not measured.
         mean_time(STEADY_LOGINS)?;
         let ratio = |_| Ok(mean_time(1)? / mean_time(STEADY_LOGINS)?);
         let samples = (0..self.rounds).map(ratio).collect::<Result<_>>()?;

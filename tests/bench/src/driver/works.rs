@@ -22,7 +22,7 @@ pub struct Bench {
     pub rounds: usize,
     /// How long a round measures each system, in seconds.
     pub secs: f64,
-    /// The forwarder runs in the proxy's place.
+    /// True if a plain TCP forwarder runs in the proxy's place.
     pub stand_in: bool,
     pub figures: Vec<Figure>,
     pub windows: Vec<Window>,
@@ -33,8 +33,9 @@ pub struct Bench {
 /// Resident memory is read this long after a system starts listening.
 pub(super) const SETTLE: Duration = Duration::from_millis(1000);
 
-/// The speed of a shared host changes within seconds. With one long window for each system, a ratio would compare them
-/// under different conditions, and a median of so few ratios would often miss its target by chance.
+/// Each round is split into this many short measuring periods, because the speed of a shared host changes within
+/// seconds. With one long period for each system, a ratio would compare the systems under different conditions, and a
+/// median of so few ratios would often miss its target by chance.
 const WINDOWS_PER_ROUND: usize = 4;
 const WARM_UP_SECONDS: f64 = 0.1;
 
@@ -72,9 +73,9 @@ impl Bench {
         ];
         let seen = self.run("cached c32", &["--mode", "bad-bind", "--conns", "32"], &subjects)?;
         let ours = [PROXY, "canned"];
-        // In a profile, the two system calls that `canned` makes too take 71% of the CPU time. The rest decodes the
-        // bind, hashes it, looks it up, and counts it, none of which `canned` does. The load generator shares the
-        // cores, so the throughput falls by less than the CPU time grows.
+        // In a profile, 71% of the proxy's CPU time goes to the two system calls that the fixed-answer server `canned`
+        // also makes. The rest decodes the bind, hashes it, looks it up, and counts it, none of which `canned` does.
+        // The load generator shares the cores, so the throughput falls by less than the CPU time grows.
         let system_calls = 0.71;
         self.ratio("cached c32", ("ops/s", Unit::Rate), Target::AtLeast(system_calls), &seen, ours, rate);
         self.ratio(
@@ -93,7 +94,7 @@ impl Bench {
         Ok(())
     }
 
-    /// A search passed through one to one, with a directory that costs next to nothing.
+    /// Measures searches that the proxy forwards unchanged, to a directory that takes almost no CPU time.
     pub fn search(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
         let behind = Behind { address: directory.address, tls: false };
@@ -102,8 +103,9 @@ impl Bench {
         let nginx = systems::nginx(&self.yard, behind)?;
         let copy = systems::forwarder(&self.yard, behind)?;
         let subjects = [&proxy, &haproxy, &nginx, &copy].map(|front| Subject { front, behind: Some(&directory) });
-        // A dedicated connection needs the same system calls as in HAProxy, so parity is the lower bound. In a profile,
-        // they take 81% of the CPU time, or 74% with 16 pending requests. HAProxy does not have to parse the messages.
+        // A dedicated connection needs the same system calls as in HAProxy, so the proxy can at best equal HAProxy. In
+        // a profile, the system calls take 81% of the CPU time, or 74% with 16 pending requests. HAProxy does not have
+        // to parse the messages.
         for (work, conns, depth, most) in [
             ("search c32 d1", "32", "1", 1.05),
             ("search c32 d16", "32", "16", 1.15),
@@ -124,7 +126,8 @@ impl Bench {
         self.login_by_key()
     }
 
-    /// The proxy and haproxy end TLS in front of a directory that costs next to nothing.
+    /// Measures logins for each kind of certificate key. The proxy and HAProxy terminate TLS in front of a directory
+    /// that takes almost no CPU time.
     fn login_by_key(&mut self) -> Result<()> {
         let directory = systems::canned(&self.yard, "directory", 1, false, BindAnswer::Accept)?;
         let behind = Behind { address: directory.address, tls: false };
@@ -158,7 +161,8 @@ impl Bench {
         let arguments = ["--mode", "login", "--conns", "16", "--tls", "--users", users.as_str()];
         let seen = self.run("login ldaps", &arguments, &subjects)?;
         let direct = [PROXY, "slapd"];
-        // When slapd is queried without the proxy, the front is slapd itself.
+        // When slapd is queried without the proxy, clients connect to slapd itself, so its CPU time is reported as that
+        // of the front program.
         let slapd_cpu = |outcome: &Outcome| {
             outcome.watched.get(BEHIND).or(outcome.watched.get(FRONT)).map_or(f64::NAN, |watched| watched.cpu_micros)
         };
@@ -247,7 +251,7 @@ impl Bench {
             format!("--mode bad-bind --conns 1 --warm 0 --secs 1 --pace-us 5000 --dn {DEVICE}dc=example,dc=org");
         let device: Vec<String> = device.split(' ').map(str::to_owned).collect();
         let subject = Subject { front: &proxy, behind: None };
-        // The device is known before the spray starts, like a phone that has been retrying for days.
+        // The device's old password is cached before the attack starts, like a phone that has been retrying for days.
         load(&self.yard, &device, &subject)?;
 
         let stop = AtomicBool::new(false);
@@ -329,8 +333,9 @@ impl Bench {
         Ok(())
     }
 
-    /// The largest p50 of the proxy in any workload, against the 40 ms of a delayed acknowledgement. That delay would
-    /// show in every window of a workload, whereas a pause of the host shows in one.
+    /// Checks for delayed TCP acknowledgements, by comparing the proxy's largest median latency in any workload with
+    /// the 40 ms that such a delay takes. That delay would show in every measurement of a workload, whereas a pause of
+    /// the host shows in only one.
     pub fn no_delayed_acknowledgement(&mut self) {
         let mut by_work: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
         for window in self.windows.iter().filter(|window| window.system == PROXY && window.work != "idle") {
@@ -347,7 +352,8 @@ impl Bench {
         systems::bindproxy(&self.yard, Front { tls, behind, entries: DEFAULT_ENTRIES }, self.stand_in)
     }
 
-    /// Measures each subject in [`WINDOWS_PER_ROUND`] windows per round, and returns one result for each turn.
+    /// Measures each system in [`WINDOWS_PER_ROUND`] short periods per round. Returns one result for each pass over all
+    /// systems.
     pub(super) fn run(&mut self, work: &str, load: &[&str], subjects: &[Subject<'_>]) -> Result<Vec<Round>> {
         let seconds = self.secs / WINDOWS_PER_ROUND as f64;
         let mut arguments: Vec<String> = load.iter().map(|&argument| argument.to_owned()).collect();
@@ -355,7 +361,7 @@ impl Bench {
         rounds(&self.yard, work, self.rounds * WINDOWS_PER_ROUND, &arguments, subjects, &mut self.windows)
     }
 
-    /// Measures each subject once per round, for a load that sets its own warm-up time or number of operations.
+    /// Measures each system once per round, for a load that sets its own warm-up time or number of operations.
     pub(super) fn run_whole(&mut self, work: &str, load: &[&str], subjects: &[Subject<'_>]) -> Result<Vec<Round>> {
         let mut arguments: Vec<String> = load.iter().map(|&argument| argument.to_owned()).collect();
         arguments.extend(["--secs".to_owned(), self.secs.to_string()]);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use bindproxy_testkit::certificates::Authority;
 
-/// The directory of one run; its configurations and logs stay there until the next one.
+/// The working folder of one benchmark run; its configurations and logs stay there until the next one.
 pub struct Yard {
     root: PathBuf,
     programs: PathBuf,
@@ -14,14 +14,15 @@ pub struct Yard {
 }
 
 impl Yard {
-    /// An empty directory with certificates in it; what an earlier run left there is removed.
+    /// Creates a working folder that holds only certificates; what an earlier run left there is removed.
     pub fn new(root: &Path) -> Result<Self> {
         let yard = Self::without_certificate(root)?;
         let _files = yard.authority.server("server", &[]);
         Ok(yard)
     }
 
-    /// A directory below this one, whose certificate has an RSA key of 2048 bits, as corporate CAs issue them.
+    /// Creates a working folder below this one, whose certificate has an RSA key of 2048 bits, as corporate CAs issue
+    /// them.
     pub fn with_rsa_key(&self, name: &str) -> Result<Self> {
         let yard = Self::without_certificate(&self.file(name))?;
         let _files = yard.authority.rsa_server("server");
@@ -60,7 +61,8 @@ impl Yard {
         self.authority.ca_file.clone()
     }
 
-    /// A certificate for `localhost` (PEM), with an EC P-256 key unless the yard says otherwise.
+    /// A certificate for `localhost` (PEM), with an EC P-256 key unless this working folder was created with an RSA
+    /// key.
     pub fn certificate(&self) -> PathBuf {
         self.file("server.crt")
     }

@@ -1,5 +1,5 @@
-//! The load generator: connections that do one kind of work as fast as the server allows, and the counts of the
-//! measured window.
+//! The load generator: connections that do one kind of work as fast as the server allows, and the counts for the
+//! measured period.
 
 mod bad_bind;
 mod connection;
@@ -232,7 +232,7 @@ impl Snapshot {
 async fn window(shared: &Arc<Shared>, groups: &[Group]) -> Result<Outcome> {
     let workers: Vec<_> =
         (0..shared.plan.conns).map(|number| tokio::spawn(worker(Arc::clone(shared), number))).collect();
-    // If a number of operations is given, the whole run is the measured window.
+    // If a number of operations is given, the whole run is measured, with no warm-up.
     if shared.left.is_none() {
         tokio::time::sleep(Duration::from_secs_f64(shared.plan.warm)).await;
     }

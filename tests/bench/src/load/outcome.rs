@@ -52,7 +52,7 @@ impl Tally {
 #[serde(rename_all = "camelCase")]
 pub struct Outcome {
     pub seconds: f64,
-    /// The operations that succeeded within the window, or the connections held in mode `idle`.
+    /// The operations that succeeded within the measured period, or the connections held in mode `idle`.
     pub operations: u64,
     /// The successful operations per second.
     pub operations_per_second: f64,
@@ -69,7 +69,8 @@ pub struct Outcome {
     pub last_error: String,
     /// CPU time of the generator itself, per operation.
     pub own_cpu_micros: f64,
-    /// The cores that unwatched processes kept busy. Above 0.3, the window counts as disturbed.
+    /// The number of cores that processes outside the benchmark kept busy. Above 0.3, the measurement counts as
+    /// disturbed.
     pub other_cores: f64,
     /// Cores that the hypervisor took away.
     pub stolen_cores: f64,
@@ -77,7 +78,7 @@ pub struct Outcome {
     pub watched: BTreeMap<String, Watched>,
 }
 
-/// What a watched group of processes used in the window.
+/// What a watched group of processes used during the measured period.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Watched {

@@ -54,7 +54,8 @@ pub(super) async fn work(shared: &Shared, worker: usize, tally: &mut Tally) -> R
                 out.extend_from_slice(&request);
                 out[start..start + 4].copy_from_slice(&next.to_be_bytes());
                 if shared.plan.rotate {
-                    // The empty list of attributes follows the filter.
+                    // The four bytes to replace are at the end of the filter, just before the two bytes of the empty
+                    // attribute list.
                     let end = out.len() - 2;
                     out[end - 4..end].copy_from_slice(&next.to_be_bytes());
                 }

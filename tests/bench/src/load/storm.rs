@@ -1,4 +1,5 @@
-//! A node has died, and all its clients connect and log in at once while others are at work.
+//! A cluster member has died, and all its clients connect and log in at once, while other clients keep sending
+//! requests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,18 +20,18 @@ use crate::{tls, wire};
 
 /// The clients that are connected before the storm and keep searching.
 pub const SEARCHERS: u32 = 100;
-/// A part of the name of the stale device.
+/// A part of the bind name of the device that sends an old password.
 pub const DEVICE: &str = "uid=stale-device,";
 /// One in this many clients leaves after its login. haproxy would otherwise need more than 20,000 open files.
 const LEAVING: u32 = 10;
 
 const ARRIVAL: Duration = Duration::from_secs(1);
-/// Between two requests of a searcher or of the device.
+/// The pause between two requests of a searching client, or of the device with the old password.
 const PACE: Duration = Duration::from_millis(50);
 const PATIENCE: Duration = Duration::from_secs(60);
 const BUFFER_BYTES: usize = 1_024;
 
-/// Clients with an account each. Each keeps its own ticket from one storm to the next.
+/// Clients with an account each. Each keeps its own TLS session ticket from one reconnect storm to the next.
 pub struct Crowd {
     clients: u32,
     tls: TlsConnector,
@@ -43,7 +44,8 @@ pub struct Storm {
     /// From the start until the last client has the answer to its bind.
     pub logged_in: Duration,
     pub resumed: u32,
-    /// The 99th percentile latency of the searchers and the device, from the time at which a request was due.
+    /// The 99th percentile latency of the searching clients and of the device with the old password, from the time at
+    /// which a request was due.
     pub p99: Duration,
     /// Of all clients: wrong result codes, lost connections and timeouts.
     pub errors: u64,

@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use crate::ldap::{Connection, Endpoint};
 use crate::request;
 
-/// The port of a pod for the Service's 389.
+/// The pod port to which the Service maps port 389.
 pub const LDAP_PORT: u16 = 3389;
-/// The port of a pod for the Service's 636.
+/// The pod port to which the Service maps port 636.
 pub const LDAPS_PORT: u16 = 3636;
 
-/// The result of an attempt.
+/// The result of a bind attempt.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
     Code(u32),
@@ -39,7 +39,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// One bind on a connection of its own, without a panic.
+/// Sends one bind on a new connection, and returns any error as an outcome instead of panicking.
 pub fn login(target: SocketAddr, name: &str, password: &str) -> Outcome {
     match connect(target) {
         Ok(mut connection) => bind(&mut connection, name, password),

@@ -11,13 +11,13 @@ use super::attempt::Outcome;
 pub struct Attempt {
     /// When the attempt began, counted from the start of the clients.
     pub at: Duration,
-    /// How long it took, including retries and any time to connect.
+    /// How long the attempt took, including retries and any time to connect.
     pub took: Duration,
-    /// Where the last try went.
+    /// The address to which the bind was last sent.
     pub target: SocketAddr,
     pub name: String,
     pub outcome: Outcome,
-    /// The results of the earlier tries.
+    /// The outcomes that made the client retry this bind.
     pub before: Vec<Outcome>,
 }
 
@@ -50,7 +50,7 @@ impl Log {
         self.filter(|attempt| (from..to).contains(&attempt.at))
     }
 
-    /// Outcomes with how often each came.
+    /// Returns how often each outcome occurred.
     pub fn outcomes(&self) -> BTreeMap<Outcome, usize> {
         count(self.attempts.iter().map(|attempt| &attempt.outcome))
     }
@@ -60,7 +60,7 @@ impl Log {
         self.attempts.iter().filter(|attempt| attempt.outcome == Outcome::Code(code)).count()
     }
 
-    /// The results of the tries that were repeated, each with its count.
+    /// Returns the outcomes that made clients retry a bind, each with its count.
     pub fn tries_before(&self) -> BTreeMap<Outcome, usize> {
         count(self.attempts.iter().flat_map(|attempt| &attempt.before))
     }
@@ -83,7 +83,7 @@ impl Log {
         self
     }
 
-    /// The time that this share of the attempts took at most: `percentile(99.0)`.
+    /// Returns this percentile of the attempts' durations: `percentile(99.0)`.
     pub fn percentile(&self, percent: f64) -> Duration {
         let mut times: Vec<Duration> = self.attempts.iter().map(|attempt| attempt.took).collect();
         times.sort_unstable();

@@ -18,8 +18,8 @@ pub use self::log::{Attempt, Log};
 use crate::ldap::Connection;
 use crate::wait::Stopwatch;
 
-/// The maximum number of tries of one attempt whose connection ends: for a client that retries at once, and for one
-/// that backs off.
+/// How often a bind is sent at most if its connection keeps ending: by a client that retries at once, and by one that
+/// backs off.
 const MAX_TRIES: [u32; 2] = [5, 12];
 /// The first and the longest pause of a client that backs off. Each pause is twice the one before.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(500)];
@@ -36,8 +36,9 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// One client that binds with this name and password ten times a second, over one connection that it keeps, at the
-    /// first of these addresses; the next client begins with the next address. A connection that ends is opened anew.
+    /// Configures one client that binds with this name and password ten times a second, over one persistent connection
+    /// to the first of these addresses. Each further client starts with the next address. A client reconnects if its
+    /// connection ends.
     pub fn at(targets: Vec<SocketAddr>, name: &str, password: &str) -> Self {
         assert!(!targets.is_empty(), "clients need an address");
         Self {
@@ -68,7 +69,7 @@ impl Clients {
         self
     }
 
-    /// Further accounts: each attempt takes the next.
+    /// Adds another account. The attempts use the accounts in turn.
     pub fn also(mut self, name: &str, password: &str) -> Self {
         self.credentials.push((name.to_owned(), password.to_owned()));
         self
@@ -207,7 +208,7 @@ fn client(number: usize, plan: &Clients, shared: &Shared) {
     }
 }
 
-/// False when the clients were stopped meanwhile.
+/// Sleeps until `due`. Returns false if the clients were stopped meanwhile.
 fn sleep_until(due: Duration, shared: &Shared) -> bool {
     loop {
         if shared.stop.load(Ordering::Relaxed) {

@@ -1,6 +1,7 @@
-//! Turns the hosts of a plan into named applications, whose binds each come from a different pod.
+//! Turns the client hosts of a simulated scenario into named applications, whose binds each come from a different pod.
 //!
-//! The oracle still sees the original hosts, so an application must get exactly the same limits as a single address.
+//! The simulation's checks still see the original hosts, so an application must get exactly the same guess limits as a
+//! single address.
 
 use std::cell::Cell;
 
@@ -8,7 +9,8 @@ use bindproxy_core::store::{ApplicationId, Source};
 
 use super::plan::{HOSTS, host};
 
-/// The applications share these addresses with each other, and with the hosts that have no name.
+/// The number of pod addresses. The applications share them with each other, and with the hosts that are not named
+/// applications.
 const PODS: u8 = 31;
 
 pub(super) struct Applications {
@@ -29,7 +31,7 @@ impl Applications {
         Self { named: HOSTS.filter(is_named).map(application).collect(), last_pod: Cell::new(0) }
     }
 
-    /// Returns the source that a member sees for the next bind of this client.
+    /// Returns the source (address or named application) that a member sees for the next bind of this client.
     pub(super) fn next_source(&self, client: Source) -> Source {
         let Some(&(_, application)) = self.named.iter().find(|(host, _)| *host == client) else { return client };
         self.last_pod.set(self.last_pod.get() % PODS + 1);

@@ -1,5 +1,6 @@
-//! An attacker who ends a run of incorrect passwords with the correct one. If the correct one reaches the directory,
-//! any of the others would have too, so the whole run counts as checked, whatever the members have counted.
+//! An attacker who ends a series of incorrect passwords with the correct one. If the correct one reaches the directory,
+//! any of the others would have too had it been correct. So the whole series counts against the guess limit, whatever
+//! the members have counted.
 
 use std::cell::RefCell;
 use std::net::Ipv4Addr;
@@ -15,7 +16,8 @@ use super::plan::{Attack, GUESSES, Login, Manner, START};
 use super::promises::{MARGIN, Told};
 use super::world::World;
 
-/// The guesses of a run that a member has answered by itself, each with the time at which it was sent.
+/// The guesses in a series that a member has rejected without asking the directory, each with the time at which it was
+/// sent.
 type Refused = Rc<RefCell<Vec<(Login, Tick, Ended)>>>;
 
 pub(super) async fn attack(world: Rc<World>, attack: Attack) {
@@ -28,8 +30,8 @@ pub(super) async fn attack(world: Rc<World>, attack: Attack) {
 async fn run(world: &Rc<World>, attack: &Attack) {
     let &Attack { name, source, manner, member, guesses, .. } = attack;
     let began = world.now();
-    // A sprayed password is correctly rejected without a check until the account has logged in, which may happen within
-    // the run.
+    // Until an account has logged in once, members may reject a sprayed password without asking the directory. That
+    // first login may happen during this series of guesses.
     let has_logged_in = world.first_logins.borrow().get(&name).is_some_and(|at| at.after(MARGIN) < began);
     let login = |password| Login {
         member: member.unwrap_or_else(|| world.pick(world.members.len())),
@@ -49,7 +51,8 @@ async fn run(world: &Rc<World>, attack: &Attack) {
         }
     }
     if manner != Manner::AtOnce {
-        // Otherwise, the correct password could reach a member that has not yet learned that the source is blocked.
+        // Wait for gossip. Otherwise, the correct password could reach a member that has not yet learned that the
+        // attacker's source is blocked.
         world.time.sleep(MARGIN).await;
     }
     let right = login(world.right_password(name.account));
@@ -67,10 +70,10 @@ async fn run(world: &Rc<World>, attack: &Attack) {
         return;
     }
     world.report.borrow_mut().runs_proven += 1;
-    // In a burst, the correct password has queued only behind the guesses at its own member. If the member had to look
-    // up the name, it has not queued behind guesses that were still reading the account. The order does not depend on
-    // the password, so a guess that was blocked would also have been blocked if it were correct, and is not "checked"
-    // in the manual's sense.
+    // Decide which rejected guesses count against the guess limit. In a burst, the correct password has queued only
+    // behind the guesses at its own member. If the member had to look up the name, the correct password has not queued
+    // behind guesses that were still reading the account. The order does not depend on the password. So a blocked guess
+    // would have been blocked even if it were correct, and does not count.
     for (guess, at, ended) in refused.take() {
         let came_later = arrival.is_some_and(|right| ended.arrival > Some(right));
         if manner != Manner::AtOnce || (guess.member == right.member && !came_later) {
@@ -83,7 +86,8 @@ async fn guess(world: Rc<World>, login: Login, refused: Refused) {
     let is_locked = || world.servers.borrow().iter().all(|server| server.is_locked(login.name.account, world.now()));
     let (at, was_locked) = (world.now(), is_locked());
     let ended = world.present(login).await;
-    // As in `tally_throttled`, a password does not count as checked while even the correct one would be rejected.
+    // As in `tally_throttled`, a password does not count against the guess limit while even the correct one would be
+    // rejected.
     if !(matches!(ended.told, Told::Directory(_) | Told::Unread) || was_locked && is_locked()) {
         refused.borrow_mut().push((login, at, ended));
     }

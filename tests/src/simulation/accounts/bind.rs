@@ -23,15 +23,15 @@ use super::plan::{GUESSES, Login, START};
 use super::promises::{LastRead, Told};
 use super::world::{CHECK, Member, Turn, Waiter, World};
 
-/// `explain` is checked at every lockout, and at one in this many other binds.
+/// The output of `explain` is verified at every lockout, and at one in this many other binds.
 const ASKED_EVERY: u64 = 32;
 
 /// How a bind has ended.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ended {
     pub(super) told: Told,
-    /// The order in which binds joined their account's queue. If the member does not know which account the name
-    /// belongs to, the bind joins only after its first read.
+    /// This bind's position in the queue of binds for its account. If the member does not know which account the name
+    /// belongs to, the bind joins only after its first account read.
     pub(super) arrival: Option<u64>,
 }
 
@@ -90,7 +90,7 @@ impl SprayCheck for Presented<'_> {
     }
 }
 
-/// Returns the answer if a member gives it by itself in this step.
+/// Returns the rejection if, in this step of a bind, the member answers without asking the directory.
 fn refusal_of<Ticket>(step: &Step<Ticket>, read: LastRead) -> Option<Told> {
     match step {
         Step::Refuse { reason: RefusalReason::Throttled { .. }, .. } => Some(Told::Throttled),
@@ -130,7 +130,7 @@ impl World {
         self.plan.reserve.map(|reserve| SoftLockout { reserve, extra_guesses, ..SoftLockout::default() })
     }
 
-    /// Returns the source that a member sees for the next bind of this client.
+    /// Returns the source (address or named application) that a member sees for the next bind of this client.
     pub(super) fn as_seen(&self, client: Source) -> Source {
         let source = self.applications.next_source(client);
         if self.fault == Some(Fault::ApplicationsAreNotNamed) { source.with_application(None) } else { source }
@@ -180,8 +180,8 @@ impl World {
                 if self.is_exposed_by_fault(login, server) {
                     self.receive(login, server, None, last_read);
                 }
-                // Record it now: the member gives the same answer to the next bind at once, even before the gossip is
-                // out and this client has its answer.
+                // Record the throttling now: the member gives the same answer to the next bind at once, even before the
+                // gossip is sent and this client has its answer.
                 self.throttled.borrow_mut().insert((member, name), (self.now(), server));
                 if self.report.borrow().throttled.is_multiple_of(ASKED_EVERY) {
                     self.must_not_be_called_open(login, server);
@@ -271,7 +271,8 @@ impl World {
             && self.history(server, account).failed_unforeseen.is_some_and(counts)
     }
 
-    /// Falsifies a read if a fault is built in. `check` is the answer if the bind was sent before it.
+    /// Falsifies an account read if the test has injected a bug. `check` is the directory's answer if the bind was sent
+    /// before the read.
     fn with_fault(&self, mut read: Read, login: Login, check: Option<Check>) -> Read {
         let Found::Account(state) = &mut read.found else { return read };
         match self.fault {

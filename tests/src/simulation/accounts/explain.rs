@@ -18,7 +18,7 @@ use super::plan::{GUESSES, Login, Name, START};
 use super::promises::Told;
 use super::world::World;
 
-/// A directory writes the time of a lock in whole seconds.
+/// A directory writes the time of a lockout in whole seconds.
 const ROUNDED: Duration = Duration::from_secs(1);
 
 /// The failures of one account that members have forwarded.
@@ -35,7 +35,7 @@ enum Knows {
     All,
     /// The state of accounts cannot be read.
     NoState,
-    /// All members were just restarted, without a state file.
+    /// No earlier failed binds are known, because all members were just restarted without a state file.
     NoFailures,
 }
 
@@ -79,7 +79,8 @@ impl World {
                 let truth = format!("gets in: {gets_in}, a failure passed here: {has_passed_here}");
                 self.violated(account, format!("with {knows:?}, explain says {sentence:?}; {truth}"));
             }
-            // A member that is cut off lacks the failures of the others, and the real `explain` says that they did not answer.
+            // A member in a network partition lacks the failures of the other members, and the real `explain` says that
+            // they did not answer.
             let knows_all = matches!(knows, Knows::All) && !self.is_parted();
             if knows_all && says("bindproxy knows of") && !self.has_failed_elsewhere(account) {
                 self.violated(account, format!("every failure came through a member, but explain says {sentence:?}"));
@@ -91,8 +92,8 @@ impl World {
         self.histories.borrow().iter().any(|((_, of), history)| *of == account && history.failed_elsewhere.0 > 0)
     }
 
-    /// Called after a password was throttled. If it could be the user's new password, `explain` must not say that the
-    /// user can log in immediately.
+    /// Called after soft lockout has throttled a password. If that could be the user's new password, `explain` must not
+    /// say that the user can log in immediately.
     pub(super) fn must_not_be_called_open(&self, Login { member, name, password, .. }: Login, server: usize) {
         if password < GUESSES || self.plan.reads_fail || self.plan.members > 1 {
             return;
@@ -103,7 +104,8 @@ impl World {
         }
     }
 
-    /// Returns the time until which `explain` at the login's member says that the source of this login is blocked.
+    /// Returns the time until which this login's source is blocked, according to `explain` at the member that gets the
+    /// login.
     pub(super) fn block_for(&self, Login { member, name, source, .. }: Login) -> Option<Tick> {
         self.plan.reserve.and(self.plan.extra_guesses)?;
         let state = self.servers.borrow()[0].read(name.account, self.now());
@@ -114,12 +116,12 @@ impl World {
     /// Compares what [`Self::block_for`] returned just before a bind with the bind's result.
     pub(super) fn must_meet_block(&self, login: Login, blocked_until: Option<Tick>, told: Told, began: Tick) {
         let is_wrong = match blocked_until {
-            // A member may not know that the name belongs to the account: if it cannot read that, or if it refuses a sprayed
-            // password without a read.
+            // A member may not know that the name belongs to the account. That happens if it cannot read the account,
+            // or rejects a sprayed password without reading it.
             Some(until) => {
                 !matches!(told, Told::Blocked | Told::Sprayed) && self.now() < until && !self.plan.reads_fail
             }
-            // A waiting bind may be blocked because of the guesses that are ahead of it.
+            // A bind that had to wait may be blocked because of the guesses ahead of it in the account's queue.
             None => told == Told::Blocked && self.now() == began && !self.lacks_read(login),
         };
         if is_wrong && !self.guessing.borrow()[login.name.account].tally.was_freed_since(began) {
@@ -161,7 +163,8 @@ impl World {
                 let state = self.servers.borrow()[server].read(account, now);
                 let protection = self.view(member, server, account, &state, Protection::of);
                 let report = AccountReport::of(&state, protection);
-                // The others would only add obstacles.
+                // Use this server's report for all servers. Reports from the other servers could only add obstacles to
+                // a login.
                 Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
             }
         };

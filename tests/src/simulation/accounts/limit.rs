@@ -1,4 +1,5 @@
-//! Reports each account's events to the [promises about guessing](super::super::guessing), which check them.
+//! Reports each account's events to the [promises about guessing](super::super::guessing), which verify the guess limit
+//! and the blocking of sources.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -65,7 +66,7 @@ impl World {
         }
     }
 
-    /// Records a failed bind at the moment of the decision.
+    /// Records a failed bind at the moment at which its rejection is decided.
     pub(super) fn tally_refusal(&self, login: Login, told: Told) {
         let Login { name, password, source, .. } = login;
         let now = self.now();
@@ -83,8 +84,9 @@ impl World {
         }
     }
 
-    /// Records a password that is throttled instead of being sent to this server. A member that cannot read the account
-    /// also throttles during a lockout, when even the correct password would be rejected.
+    /// Records a password that soft lockout throttles instead of sending it to this server. During a lockout it does
+    /// not count as a guess, because even the correct password would be rejected. A member throttles then if it cannot
+    /// read the account.
     pub(super) fn tally_throttled(&self, login: Login, server: usize) {
         if login.password >= GUESSES && !self.servers.borrow()[server].is_locked(login.name.account, self.now()) {
             self.must_be_within_limit(login, Proof::Throttled, self.now());
@@ -104,7 +106,8 @@ impl World {
         guessing.twin.counter_cleared(server, self.until_known());
     }
 
-    /// Notes an unlock that leaves the entry as it was. The manual says that the guesses before it go on counting.
+    /// Notes an unlock that does not change the account's entry, so that members cannot see it. According to the
+    /// manual, earlier guesses then still count against the guess limit.
     pub(super) fn tally_unseen_reset(&self, account: usize) {
         self.guessing.borrow_mut()[account].tally.counter_cleared(self.until_known().end);
     }
@@ -115,8 +118,8 @@ impl World {
         guessing.twin.flushed(self.until_known());
     }
 
-    /// Notes a change that is made at the first server now. A member sees it with its next read of a server that has
-    /// replicated the change.
+    /// Notes a change to the account that is made at the first server now. A member sees it when it next reads the
+    /// account at a server that has replicated the change.
     pub(super) fn tally_change(&self, account: usize) {
         let now = self.now();
         let lag = self.plan.lags.iter().copied().max().unwrap_or_default();
@@ -126,7 +129,7 @@ impl World {
         guessing.twin.changed(now..known);
     }
 
-    /// Checks promise 1: attackers check no more passwords than the guess limit allows.
+    /// Verifies that attackers can test no more passwords than the guess limit allows (guarantee 1 about guessing).
     pub(super) fn must_be_within_limit(&self, login: Login, proof: Proof, at: Tick) {
         let account = login.name.account;
         let counted = self.guessing.borrow_mut()[account].tally.checked(login.password, proof, at, self.now());
@@ -136,15 +139,15 @@ impl World {
         }
     }
 
-    /// Returns true if the member cannot know of a change. For blocked sources it reads the account once in
-    /// `checkSeconds`, and that read has failed.
+    /// Returns true if the member cannot know of a password change because its account read has failed. For blocked
+    /// sources, it reads the account only once every `checkSeconds`.
     pub(super) fn lacks_read(&self, login: Login) -> bool {
         let until = self.unread_until.borrow().get(&(login.member, login.name.account)).copied();
         until.is_some_and(|until| self.now() <= until)
     }
 
-    /// Checks promises 2 and 3, which say when a source may be blocked. A block does not depend on the password, so
-    /// they are checked for every password.
+    /// Verifies that this login's source may be blocked (guarantees 2 and 3 about guessing). A block does not depend on
+    /// the password, so this is verified for every password.
     pub(super) fn must_have_cause_to_block(&self, login: Login, began: Tick) {
         let account = login.name.account;
         let mut report = self.report.borrow_mut();

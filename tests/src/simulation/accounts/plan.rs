@@ -1,4 +1,4 @@
-//! The scenario that is drawn from a seed before the run.
+//! The scenario of a simulation run, generated from a seed.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -59,7 +59,7 @@ pub(super) enum Presents {
     Guesses,
 }
 
-/// Runs of wrong passwords, each followed by the right one.
+/// An attack that sends several series of incorrect passwords, each followed by the correct one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Attack {
     pub(super) at: Tick,
@@ -70,7 +70,7 @@ pub(super) struct Attack {
     pub(super) member: Option<usize>,
     pub(super) manner: Manner,
     pub(super) runs: u32,
-    /// The number of guesses in each run.
+    /// The number of guesses before each attempt with the correct password.
     pub(super) guesses: u32,
 }
 
@@ -110,7 +110,7 @@ impl Action {
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) members: usize,
-    /// The replication lag of each server. That of the first is zero.
+    /// The replication lag of each directory server. The first server has none.
     pub(super) lags: Vec<Duration>,
     /// True if all binds of a name go to the same server.
     pub(super) affinity: bool,
@@ -164,7 +164,7 @@ impl Plan {
         let accounts = random.random_range(1..4);
         let at = |random: &mut ChaCha8Rng| Tick(random.random_range(START.0..end.0));
         let parted = match at(random) {
-            // Early in the run, so that it can overlap with the guesses.
+            // Start the network partition early, so that it can overlap with an attacker's guesses.
             _ if members > 1 && random.random_bool(0.3) => {
                 let from = START.after(Duration::from_secs(random.random_range(0..120)));
                 from..from.after(Duration::from_secs(60))
@@ -212,7 +212,8 @@ impl Plan {
                 Some(_) => [Manner::OneByOne, Manner::AtOnce, Manner::Sprayed][random.random_range(0..3)],
                 None => Manner::Sprayed,
             };
-            // One long run must not get through. Short ones may, but their logins must not renew the extra guesses.
+            // One long series of guesses must be blocked. Short series may get through, but the login that ends each
+            // must not reset the count against `extraGuesses`.
             let is_long = random.random_bool(0.6);
             // The user and the user's devices have the first two addresses.
             let source = host(random.random_range(HOSTS));
@@ -236,7 +237,7 @@ impl Plan {
             self.clients.push(Client { name, source, presents, every, at_once, active });
         };
         client(Presents::Right, 5_000..300_000, 1, START..self.end);
-        // Password 0 is the right one at first. A change may make another of these right.
+        // Password 0 is correct at first. A password change may make one of the devices' passwords correct.
         for device in 0..account as u32 + 1 {
             client(Presents::Always(device), 500..60_000, 1 + device, START..self.end);
         }

@@ -17,7 +17,7 @@ const KEPT: u32 = 8;
 /// The time within which gossip reaches all members.
 pub(super) const MARGIN: Duration = Duration::from_millis(100);
 
-/// Where the answer to a client came from.
+/// Why a client got its answer: from the directory, or by which decision of the member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Told {
     /// The directory answered.
@@ -28,7 +28,7 @@ pub(super) enum Told {
     Throttled,
     /// The bind waited for an identical bind and shared its answer.
     Waited,
-    /// The source is blocked after too many guesses.
+    /// The client's source (address or application) is blocked after too many guesses.
     Blocked,
     /// The password has failed for many other names.
     Sprayed,
@@ -36,7 +36,7 @@ pub(super) enum Told {
     Unread,
 }
 
-/// What a member has read just before it sends a password.
+/// The account state that a member has read just before it forwards a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LastRead {
     Skipped,
@@ -59,9 +59,10 @@ impl World {
         read: LastRead,
     ) -> (Check, bool) {
         let (Login { name, password, .. }, now) = (login, self.now());
-        // A repeated wrong password is excused in two cases. If the read of the account failed, the member may not know
-        // that this name belongs to the account at which the password has already failed. And a password that succeeded
-        // within the last second needs no lease, so it may be in flight at every member when it is changed.
+        // A wrong password may reach the directory again in two cases. If the account read failed, the member may not
+        // know that this name belongs to the account for which the password has already failed. And members forward a
+        // password that succeeded within the last second without coordinating, so it may be in flight at every member
+        // when it is changed.
         let succeeded = self.succeeded.borrow().get(&(name, password)).copied();
         let is_in_flight = succeeded.is_some_and(|at| now.since(at) < Duration::from_secs(1) + MARGIN);
         let knows_account = if read == LastRead::Skipped { !self.plan.reads_fail } else { read != LastRead::Failed };
@@ -86,7 +87,8 @@ impl World {
             if is_unforeseen {
                 history.failed_unforeseen = Some(now);
             }
-            // The other causes that the manual lists for such a report are all failures that the member could not
+            // A member reports each password that it forwards without lockout protection. Apart from an unreadable
+            // account and too many guesses, the causes that the manual lists are all failures that the member could not
             // foresee.
             let is_unread =
                 matches!(unprotected, Some(UnprotectedAttempt::Unreadable | UnprotectedAttempt::TooManyGuesses));
@@ -108,16 +110,16 @@ impl World {
         (check, has_locked)
     }
 
-    /// Returns the failure count of the oldest read that a member may still rely on at this time. The directory no
-    /// longer has that count once a failure has started a new observation window.
+    /// Returns the account's failure count from the oldest account read that a member may still rely on at this time.
+    /// The directory no longer has that count once a failure has started a new observation window.
     fn count_of_oldest_read(&self, server: usize, account: usize, at: Tick) -> Option<u32> {
         let read_at = Tick(at.0 - CHECK.as_millis() as u64);
         let lost = self.history(server, account).count_before_new_window.filter(|(began, _)| read_at < *began);
         self.servers.borrow()[server].read(account, read_at).failures.max(lost.map(|(_, count)| count))
     }
 
-    /// Returns true for a former password of which the member cannot know yet that it was changed: no read has shown
-    /// the change to this bind, and gossip has had no time to spread a failure.
+    /// Returns true for a former password that the member may still believe to be correct. No account read has shown
+    /// the password change to this bind, and gossip has had no time to spread a failure.
     fn may_be_taken_for_good(&self, login: Login, server: usize, read: LastRead) -> bool {
         let key @ (account, _) = (login.name.account, login.password);
         let History { changed, changed_unseen, .. } = self.history(server, account);
@@ -127,12 +129,12 @@ impl World {
         self.were_right.borrow().contains(&key) && !has_read_change && !has_heard_of_failure
     }
 
-    /// Returns true if the lock that has just begun is among the listed limits of the soft lockout:
-    /// * A known-good password is sent without a read. So just after a change it can fail together with a guess that
-    ///   has used the last attempt of the budget, with the logins of a burst, or with those of too many members. That
-    ///   excuses a lock at that moment, and none later: a phone with an old password must not lock an account that is
-    ///   also under attack.
-    /// * A failure that bypassed the members still counts.
+    /// Returns true if the lockout that has just begun is one that soft lockout is documented not to prevent:
+    /// * A known-good password is forwarded without an account read. So just after a password change, it can fail at
+    ///   the same time as a guess that has used the last attempt of the failure budget, as the logins of a burst, or as
+    ///   the logins at too many members. That excuses a lockout at that moment, but none later: a phone with an old
+    ///   password must not lock an account that is also under attack.
+    /// * A failed bind that bypassed the members still counts in the directory.
     /// * A member has reported that it could not read the account, and that read has failed within `checkSeconds`.
     fn may_lock(&self, server: usize, account: usize) -> bool {
         let history = self.history(server, account);
@@ -141,7 +143,7 @@ impl World {
             || history.unprotected_until.is_some_and(|until| self.now() <= until.after(MARGIN))
     }
 
-    /// Records what the members remember about an attempt, and until when they may refuse its password.
+    /// Records what the members have cached about a forwarded bind, and until when they may reject its password.
     pub(super) fn note_attempt(
         &self,
         login: Login,
@@ -167,9 +169,11 @@ impl World {
         }
         self.let_in.borrow_mut().retain(|&of, &mut (password, ..)| (of, password) != (account, login.password));
         let retention = match retention {
-            // Nothing was stored: another member purged the name meanwhile, or already had the same failure.
+            // The failure was not cached: another member cleared the name's failures meanwhile, or had already cached
+            // the same failure.
             _ if !has(|effect| matches!(effect, StoreEffect::Learned { .. })) => Retention::Nothing,
-            // A rejection by a suspect server is cached for at most its TTL.
+            // A rejection by a server that is suspected of rejecting correct passwords is cached for at most its TTL,
+            // not until the password changes.
             Retention::UntilChange(version) if !effects.iter().any(|effect| is_tied_to(effect, version)) => {
                 Retention::PlainTtl
             }
@@ -179,22 +183,22 @@ impl World {
             self.failed_since_login.borrow_mut().entry((account, login.password)).or_insert(now);
         }
         let earlier = tried.get(&(account, login.password));
-        // A success under one name does not reset the TTL that the password has reached under the account's other name,
-        // so any earlier failure counts.
+        // A password's TTL grows with each failure. A success under one name does not reset it for the account's other
+        // name, so any earlier failure counts.
         let has_failed_before = !self.were_wrong.borrow_mut().insert((account, login.password));
         let number = *self.failures.borrow_mut().entry(account).and_modify(|number| *number += 1).or_insert(1);
-        // How long the password may still be refused once it has become right. For a first failure that is tied to the
-        // account's state, that is zero, because the next read shows the change.
+        // How long the password may still be rejected once it has become correct. That is zero for a first failure that
+        // is cached until the account changes, because the next account read shows the change.
         let lasts = match retention {
             Retention::UntilChange(_) if !has_failed_before => Duration::ZERO,
-            // The lock has ended before the read that followed the refusal, so the entry did not show the reason. The
-            // manual gives a refusal "without counting the failure" its TTL.
+            // The lockout ended before the account read that followed the rejection, so the entry did not show the
+            // reason. The manual says that a rejection "without counting the failure" is cached for its TTL.
             Retention::ForTtl(_) if check == Check::Locked => effects.iter().find_map(ttl_of).unwrap_or_default(),
             Retention::Nothing | Retention::ForTtl(_) => Duration::ZERO,
             Retention::Briefly => TTLS.first_ttl,
             Retention::UntilChange(_) | Retention::PlainTtl | Retention::AsIfUnknown => TTLS.max_ttl,
         };
-        // The earlier failure may stay in place, under this name or the other one.
+        // The password's earlier failure may stay cached, under either name of the account.
         let refused_until = now.after(lasts).max(earlier.map_or(now, |tried| tried.refused_until));
         let was_retry = earlier.is_some_and(|earlier| self.must_not_be_repeated(earlier, server, account));
         let awaits_retry = !was_retry && !self.has_last_login(login);
@@ -202,8 +206,8 @@ impl World {
         tried.insert((account, login.password), attempt);
     }
 
-    /// Checks that a wrong password reaches a server only once, under all names together, until the account changes
-    /// there. One that has never succeeded gets one retry after its TTL.
+    /// Checks that a wrong password reaches a server only once, counted over all names of the account, until the
+    /// account changes there. A password that has never succeeded gets one retry after its TTL.
     fn must_be_new(&self, server: usize, login: Login) {
         let account = login.name.account;
         let Some(tried) = self.tried.borrow().get(&(account, login.password)).copied() else { return };
@@ -214,8 +218,8 @@ impl World {
         }
     }
 
-    /// Returns true if the members must know that this password has succeeded. They keep the last two, and may have lost
-    /// one that logged in during a partition or without a read.
+    /// Returns true if the members must know that this password has succeeded. They keep the last two successful
+    /// passwords, and may have lost one that logged in during a partition or without an account read.
     fn has_last_login(&self, login: Login) -> bool {
         let last = self.last_login.borrow().get(&login.name.account).copied();
         last == Some(login.password) && !self.plan.reads_fail && !self.was_parted_since(Tick(0))
@@ -223,14 +227,14 @@ impl World {
 
     fn must_not_be_repeated(&self, tried: &Tried, server: usize, account: usize) -> bool {
         let history = self.history(server, account);
-        // After two changes within one second, the members may have found out that this version hides a change. The
-        // manual gives a failure its TTL "where changes do not show".
+        // After two password changes within one second, the members may have noticed that the account's entry does not
+        // show the second. The manual says that a failure is cached only for its TTL "where changes do not show".
         let hides_change = history.changed > Tick(0) && history.changed_unseen == history.changed;
         let is_known = matches!(tried.retention, Retention::UntilChange(_))
             && !(hides_change && self.now() >= tried.at.after(TTLS.first_ttl))
             && tried.server == server
             && self.servers.borrow()[server].shows_changes(account)
-            // Later guesses may have evicted the failure at members that never had to refuse this password.
+            // Later guesses may have evicted the cached failure at members that never had to reject this password.
             && self.failures.borrow().get(&account).is_some_and(|&failures| failures < tried.number + KEPT)
             && self.flushed.borrow().get(&account).is_none_or(|at| at.after(MARGIN) < tried.at);
         is_known && history.changed < tried.at && !self.was_parted_since(tried.at)
@@ -248,7 +252,7 @@ impl World {
         let tries = *self.tries.borrow_mut().entry((account, login.password)).and_modify(|it| *it += 1).or_insert(1);
         report.cached += u64::from(told == Told::Remembered);
         report.throttled += u64::from(told == Told::Throttled);
-        // After a member has throttled a password, it gives the same answer from its cache for up to `CHECK`. That
+        // After a member has throttled a password, it repeats that answer from its cache for up to `checkSeconds`. That
         // looks like a cached failure, but must be judged as throttling.
         let throttled = self.throttled.borrow().get(&(login.member, login.name)).copied();
         let is_repeated = throttled.is_some_and(|(at, _)| began < at.after(CHECK));
@@ -272,7 +276,7 @@ impl World {
             let failures = self.count_of_oldest_read(server, account, began);
             failures.is_some_and(|failures| failures > 0 && failures + failures.min(2) >= threshold)
         };
-        // With soft lockout, a stale password also must not use the last attempt of the budget.
+        // With soft lockout, a stale password must not use the last attempt of the account's failure budget.
         let budget = threshold - self.plan.reserve.unwrap_or(2).min(threshold - 2).max(1);
         let has_no_room_for_stale = |server: usize| {
             let failures = self.count_of_oldest_read(server, account, began);
@@ -280,30 +284,31 @@ impl World {
         };
         let has_failed = self.were_wrong.borrow().contains(&(account, login.password));
         let is_former = has_failed && let_in.is_none() && self.were_right.borrow().contains(&(account, login.password));
-        // This is asked only if every server has the password. So a server that shows another password version than the
-        // first has not yet replicated that the same password was set again.
+        // This check runs only if every server has the password. So if a server shows another password version than the
+        // first server, the same password was set again, and that change has not been replicated yet.
         let read = |server: usize| servers[server].read(account, self.now());
         let has_last_change = |server: usize| read(server).password_version == read(0).password_version;
         let lags_with_failures = |server: usize| !has_last_change(server) && read(server).failures > Some(0);
         let is_unfair = match (told, tried) {
             // The same password was set twice, and the member read the account at a replica that lacks the second
-            // change and has failures. Versions have no order, so the older one looks like yet another change, and the
-            // password no longer counts as known-good. The manual lists this case.
+            // change and has failures. Password versions have no order, so the older one looks like yet another change,
+            // and the password no longer counts as known-good. The manual lists this case.
             (Told::Throttled, _) if throttled.is_some_and(|(_, read_at)| lags_with_failures(read_at)) => false,
-            // The password was changed, and one more failure would lock the account. It may have been set to the same
-            // value again, but the only way to find out is an attempt that could lock.
+            // The password was changed, and one more failure would lock the account. The password may have been set to
+            // the same value again, but the only way to find out is an attempt that could cause the lockout.
             (Told::Throttled, _)
                 if (0..servers.len()).any(would_lock) && histories().any(|it| it.changed > Tick(0)) =>
             {
                 false
             }
-            // A password that was presented more often than the threshold is probably stored in a device. It is treated
-            // as stale, and does not get the attempts that are left for the user.
+            // A password that was presented more often than the lockout threshold is probably stored in a device. It is
+            // treated as stale, and does not get the attempts that are left for the user.
             (_, Some(_)) if tries > threshold && (0..servers.len()).any(has_no_room_for_stale) => false,
-            // A former password that has failed since is also treated as stale, even if the help desk has set it again.
+            // A former password that has failed since it was replaced is treated as stale, even if the help desk has
+            // set it again.
             (_, Some(_)) if is_former && (0..servers.len()).any(has_no_room_for_stale) => false,
-            // A password is also stale if it failed under one name, logged in under the other, and was then set again.
-            // The manual lists it as one that "looks like the one from before a change".
+            // A password is treated as stale if it failed under one name of the account, logged in under the other, and
+            // was then set again. The manual lists it as one that "looks like the one from before a change".
             (Told::Remembered, None)
                 if has_failed
                     && let_in.is_some_and(|(_, at, _)| histories().any(|history| at < history.changed))
@@ -311,15 +316,16 @@ impl World {
             {
                 false
             }
-            // A success under one name has cleared `tried`, but under the other name the password may have failed at a
-            // replica that was behind, and still be remembered.
+            // A success under one name has cleared `tried`. But under the account's other name, the password may have
+            // failed at a lagging replica, and that failure may still be cached.
             (Told::Remembered, None) if has_failed && servers.len() > 1 => false,
-            // Another password was throttled, and this one is only remembered from before the change. The manual
-            // refuses it "for `checkSeconds`", even if it has logged in under the other name by then.
+            // Another password was throttled, while this one is rejected only because of a failure cached before the
+            // password change. The manual allows that "for `checkSeconds`", even if it has logged in under the
+            // account's other name by then.
             (Told::Throttled, _) if is_from_cache && has_failed && began <= known.after(CHECK) => false,
-            // Throttling is wrong if the password has logged in, under either name, since the last change or unlock,
-            // and gossip has had the time to reach all members. At the server that checked it, the change must have
-            // come before the login. `known` does not cover a change that is still being replicated.
+            // Throttling is a violation if the password has logged in, under either name, since the last password
+            // change or unlock, and gossip has had time to reach all members. At the server that accepted the login,
+            // the change must have come first, because `known` does not cover a change that is still being replicated.
             (Told::Throttled, _) => let_in.is_some_and(|(_, at, server)| {
                 at > known.after(MARGIN)
                     && has_last_change(server)
@@ -330,15 +336,16 @@ impl World {
             (_, None) => let_in.is_none_or(|(_, at, _)| {
                 began > at.max(known).after(CHECK + MARGIN) && !self.was_parted_since(Tick(0)) && !self.plan.reads_fail
             }),
-            // The password was changed twice within one second, and a lagging replica refused the second one while it
-            // had only the first. Both changes show the same time, so no read reveals the second.
+            // The password was changed twice within one second, and a lagging replica rejected the second new password
+            // while it had only the first. Both changes show the same time, so no account read reveals the second.
             (_, Some(tried))
                 if self.history(tried.server, account).changed_unseen >= tried.checked_at && tried.server != 0 =>
             {
                 false
             }
-            // The failure is not tied to the account's state, and the account is close to a lock. The members cannot
-            // tell whether the password has become right, and trying it again could lock the account.
+            // The failure is cached for a TTL, not until the account changes, and the account is close to a lockout.
+            // The members cannot tell whether the password has become correct, and trying it again could lock the
+            // account.
             (_, Some(tried))
                 if !matches!(tried.retention, Retention::UntilChange(_))
                     && (0..servers.len()).any(is_close_to_lock) =>

@@ -39,7 +39,8 @@ pub(super) const TTLS: Ttls = Ttls {
     first_ttl: Duration::from_secs(5),
     servers: Servers::Several,
 };
-/// Nothing times out here, so a bind may wait behind a flood for a whole partition.
+/// The longest that a bind may take. Nothing times out in this simulation, so a bind may wait behind a flood of other
+/// binds for a whole network partition.
 const LONGEST_BIND: Duration = Duration::from_secs(240);
 /// How many events the report of a violation shows.
 const HISTORY: usize = 40;
@@ -52,7 +53,8 @@ pub(super) struct Member {
     pub(super) login_slots: LoginSlots,
 }
 
-/// What only one session at a time may hold: the lease for a password, or the lock of an account.
+/// What only one session at a time may hold: the permission to forward a password (its lease), or the mutex for an
+/// account's binds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Turn {
     Password(Name, u32),
@@ -63,14 +65,14 @@ pub(super) enum Turn {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tried {
     pub(super) server: usize,
-    /// When the server checked it.
+    /// When the directory server checked the password.
     pub(super) checked_at: Tick,
-    /// When the member had the answer and the read after it.
+    /// When the member had both the server's answer and the account read that followed it.
     pub(super) at: Tick,
     /// The sequence number of this failure among the account's failures.
     pub(super) number: u32,
     pub(super) retention: Retention,
-    /// The members may refuse the password until then, although it has become right.
+    /// The members may reject the password until this time, even if it has become correct.
     pub(super) refused_until: Tick,
     /// True if the password has never succeeded, and has not had its one retry after the TTL.
     pub(super) awaits_retry: bool,
@@ -85,16 +87,17 @@ pub(super) struct History {
     /// change.
     pub(super) changed_unseen: Tick,
     pub(super) unlocked: Tick,
-    /// The last failure that did not come from a member.
+    /// The time of the last failed bind that bypassed the members.
     pub(super) failed_elsewhere: Tick,
-    /// The last failure that came from a member.
+    /// The time of the last failed bind that a member forwarded.
     pub(super) failed_here: Tick,
-    /// When a failure last began a new window, and the counter that a read `checkSeconds` before that has shown.
+    /// When a failure last began a new observation window, and the failure count that an account read would have shown
+    /// `checkSeconds` earlier.
     pub(super) count_before_new_window: Option<(Tick, u32)>,
     /// The last failure of a former password that the member still had to treat as known-good.
     pub(super) failed_unforeseen: Option<Tick>,
-    /// Set if, since the last success, a member has reported that it sent a password although it could not read the
-    /// account. It is `checkSeconds` after that read.
+    /// Set if, since the last successful login, a member has reported forwarding a password although it could not read
+    /// the account. The value is `checkSeconds` after that failed read.
     pub(super) unprotected_until: Option<Tick>,
 }
 
@@ -113,9 +116,10 @@ pub(super) struct World {
     pub(super) throttled: RefCell<HashMap<(usize, Name), (Tick, usize)>>,
     /// When a password last succeeded under a name.
     pub(super) succeeded: RefCell<HashMap<(Name, u32), Tick>>,
-    /// The first failure of each password of an account that the members have remembered since its last success.
+    /// For each account and password, the time of the first failure that the members have cached since its last
+    /// success.
     pub(super) failed_since_login: RefCell<HashMap<(usize, u32), Tick>>,
-    /// Failures of each account through members.
+    /// The number of failed binds that members have forwarded for each account.
     pub(super) failures: RefCell<HashMap<usize, u32>>,
     pub(super) flushed: RefCell<HashMap<usize, Tick>>,
     /// The passwords with which an account has logged in through a member.
@@ -125,17 +129,18 @@ pub(super) struct World {
     pub(super) were_wrong: RefCell<HashSet<(usize, u32)>>,
     /// The password of each account's last login, and when and at which server that password first succeeded.
     pub(super) let_in: RefCell<HashMap<usize, (u32, Tick, usize)>>,
-    /// What the device tables contain for each account.
+    /// For each account, the forwarded failures that the members keep to report devices with old passwords.
     pub(super) devices: RefCell<HashMap<usize, Device>>,
-    /// The guessing state of each account.
+    /// For each account, the state for verifying the guess limit and the blocking of sources.
     pub(super) guessing: RefCell<Vec<Guessing>>,
     pub(super) first_logins: RefCell<HashMap<Name, Tick>>,
-    /// The binds without an answer, with their start, the oldest first.
+    /// The binds that have no answer yet, with their start times, oldest first.
     pub(super) under_way: RefCell<BTreeMap<u64, (Login, Tick)>>,
-    /// By member and account: `checkSeconds` after the last read that has failed.
+    /// For each member and account, the time `checkSeconds` after the last failed account read.
     pub(super) unread_until: RefCell<HashMap<(usize, usize), Tick>>,
     pub(super) report: RefCell<Report>,
-    /// Keyed by the side of the partition too, because members that are cut off cannot exclude each other.
+    /// The semaphores for passwords and accounts. The key includes the side of a network partition, because members
+    /// that are cut off cannot exclude each other.
     turns: RefCell<HashMap<(usize, Turn), Arc<Semaphore>>>,
     random: RefCell<ChaCha8Rng>,
     violation: RefCell<Option<String>>,
@@ -331,7 +336,8 @@ impl World {
         !parted.is_empty() && since < parted.end.after(NEWS * 2) && parted.start <= self.now()
     }
 
-    /// Waits for a lease or lock. During a partition, it excludes only the sessions of the same member.
+    /// Waits for exclusive use of a password or an account. During a network partition, this excludes only the sessions
+    /// of the same member.
     pub(super) async fn turn(&self, member: usize, turn: Turn) -> OwnedSemaphorePermit {
         let side = if self.is_parted() { member + 1 } else { 0 };
         let one = self.turns.borrow_mut().entry((side, turn)).or_insert_with(|| Arc::new(Semaphore::new(1))).clone();
@@ -374,8 +380,8 @@ impl World {
             let merged = others.flat_map(|(_, member)| facts.iter().map(|fact| member.cache.merge(fact, self.now())));
             merged.filter_map(|merged| merged.newer).collect()
         };
-        // A member that has a newer fact answers with it. In the product, the others get that by anti-entropy; here
-        // they get it at once.
+        // A member that has a newer cache record replies with it. In the real proxy, the other members get that record
+        // when they next compare caches; here they get it at once.
         merge(&merge(&facts, Some(from)), None);
     }
 

@@ -15,7 +15,7 @@ use super::process::Process;
 use super::world::{Event, World};
 
 impl World {
-    /// A client presents its password, at one node or at several in the same instant.
+    /// A client presents its password, at one cluster member or at several in the same instant.
     pub(super) fn client(&mut self, client: usize) {
         if self.peace {
             return;
@@ -71,7 +71,7 @@ impl World {
         (0..SLOTS).filter(|&slot| self.processes[slot].as_ref().is_some_and(Process::serves)).collect()
     }
 
-    /// A process sees a password change succeed.
+    /// A proxy process sees a password change succeed.
     pub(super) fn changed(&mut self, slot: usize, name: usize) -> Result<(), String> {
         let now = self.moment(slot);
         let seen = if self.fault == Some(Fault::ChangesMissTheirName) { self.plan.names } else { name };
@@ -88,7 +88,8 @@ impl World {
         Ok(())
     }
 
-    /// An administrator flushes a name or everything, and asks all members to acknowledge it.
+    /// An administrator flushes the cached failures of one name or of all names, and asks all members to acknowledge
+    /// it.
     pub(super) fn wish(&mut self, slot: usize, name: usize, action: Action) -> Result<(), String> {
         let (tick, spelled) = (self.tick(slot), spelling(name, false));
         let (scope, of, what) = match action {

@@ -1,5 +1,5 @@
-//! The oracle for a process without peers: a second, much simpler implementation of the negative cache, together with
-//! what the directory saw. A change to a rule of the store has to be made here too.
+//! The reference model for a proxy without peers: a second, much simpler implementation of the negative cache, together
+//! with what the directory saw. A change to a rule of the real cache has to be made here too.
 //!
 //! [`super::model`] has to allow for gossip in transit, so it only checks bounds. Without other members there is no
 //! such doubt, and this model predicts each answer and each TTL to the millisecond.
@@ -22,7 +22,8 @@ pub(super) struct Attempt {
     pair: Pair,
     started: Tick,
     shared: bool,
-    /// Whether a purge outdated this attempt while it was in flight, so that no bind may wait for its answer.
+    /// Whether the name's cached failures were cleared while this attempt was in flight, so that no other bind may wait
+    /// for its answer.
     closed: bool,
 }
 
@@ -45,7 +46,7 @@ struct Name {
     last_good: Option<u32>,
     /// When the last known-good password stopped being valid.
     good_ended: Option<Tick>,
-    /// Attempts that began at or before this time are outdated.
+    /// When the name's cached failures were last cleared. Attempts that began at or before this time are outdated.
     purged: Option<Tick>,
     /// When the last known-good password failed, and which password that was. Attempts with any other password that
     /// began up to then are outdated.
@@ -63,14 +64,16 @@ impl Name {
     }
 }
 
-/// Whether the directory's rejections can be trusted. The directory is suspect while it rejects the last known-good
-/// passwords of at least three names, and of at least half of the names that it has recently answered.
+/// Whether the directory's rejections can be trusted. The directory is suspected of rejecting correct passwords while
+/// it rejects the last known-good passwords of at least three names, and of at least half of the names that it has
+/// recently answered.
 #[derive(Debug, Default)]
 struct Trust {
     /// The latest answer for each name: its time, and whether it rejected the last known-good password.
     heard: BTreeMap<usize, (Tick, bool)>,
     suspect: bool,
-    /// When the directory first became suspect, or when the last extra attempt was granted.
+    /// When the directory first came under suspicion of rejecting correct passwords, or when a rejected password was
+    /// last granted an extra attempt because of that.
     last_try: Option<Tick>,
 }
 
@@ -93,28 +96,28 @@ impl Trust {
     }
 }
 
-/// The side effects that the store must report when an attempt ends.
+/// The side effects that the negative cache must report when a forwarded bind ends.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct SideEffects {
-    /// The name's other failures were purged, because the last known-good password failed.
+    /// The name's other cached failures were cleared, because the last known-good password failed.
     pub(super) others_purged: bool,
-    /// The directory has become suspect, or trusted again.
+    /// The directory has come under suspicion of rejecting correct passwords, or is trusted again.
     pub(super) trust_turned: bool,
 }
 
 pub(super) struct ExactModel {
     ttls: Ttls,
-    /// How far ahead of the clock a purge reaches.
+    /// How far into the future a clearing of cached failures applies, to allow for clock skew.
     max_clock_skew: Duration,
-    /// `None` if each name has its own directory server.
+    /// Whether the directory's rejections are trusted. `None` if each name has its own directory server.
     trust: Option<Trust>,
     records: HashMap<Pair, RecordedFailure>,
     names: Vec<Name>,
     in_flight: BTreeMap<u64, Attempt>,
     /// How often the directory rejected each pair of name and password.
     refused: HashMap<Pair, u64>,
-    /// The names (and, in the next field, the pairs) for which something other than an expired TTL may have let an
-    /// attempt through. `totals` skips them.
+    /// The names (and, in the next field, the name and password pairs) whose binds may have been forwarded for a reason
+    /// other than an expired TTL. `totals` skips them.
     disturbed_names: Vec<bool>,
     disturbed: HashMap<Pair, ()>,
 }
@@ -135,14 +138,14 @@ impl ExactModel {
         }
     }
 
-    /// Whether this pair must be rejected from the cache, without asking the directory.
+    /// Whether this name and password must be rejected from the cache, without asking the directory.
     fn refuses(&self, pair: Pair, now: Tick) -> bool {
         self.records.get(&pair).is_some_and(|recorded| recorded.refuse_until > now)
     }
 
-    /// I1: an extra attempt requires that the directory was suspect earlier, and a pause since the last extra attempt.
-    /// Only the password that succeeded last gets one, after its second attempt, and only if it has not been retried
-    /// early yet.
+    /// Invariant I1: a cached failure gets an extra attempt only if the directory was suspected of rejecting correct
+    /// passwords, and after a pause since the last extra attempt. Only the password that succeeded last gets one, after
+    /// its second attempt, and only if it has not been retried early yet.
     pub(super) fn extra_try(&mut self, pair: Pair, now: Tick) -> Result<(), String> {
         let last_try = self.trust.as_mut().and_then(|trust| trust.last_try.replace(now));
         let is_due = last_try.is_some_and(|last| now.since(last) >= self.ttls.first_ttl);
@@ -160,7 +163,7 @@ impl ExactModel {
         Ok(())
     }
 
-    /// I1: an attempt may begin only if no failure is cached and no identical attempt is in flight.
+    /// Invariant I1: a bind may be forwarded only if no failure is cached and no identical bind is in flight.
     pub(super) fn begins(&mut self, id: u64, attempt: Attempt) -> Result<(), String> {
         let Attempt { pair, started, shared, closed: _ } = attempt;
         if shared {
@@ -175,7 +178,7 @@ impl ExactModel {
         Ok(())
     }
 
-    /// I1: a bind may wait only if no failure is cached and an identical attempt is in flight.
+    /// Invariant I1: a bind may wait only if no failure is cached and an identical attempt is in flight.
     pub(super) fn waits(&self, pair: Pair, now: Tick) -> Result<(), String> {
         if self.refuses(pair, now) {
             return Err(format!("I1: {pair:?} is not answered from the store though it is known to be wrong"));
@@ -188,9 +191,10 @@ impl ExactModel {
         self.in_flight.values().find(|attempt| attempt.shared && attempt.pair == pair && !attempt.closed).copied()
     }
 
-    /// A purge closes only the attempts that are already in flight. At a member, a flush reaches a little into the
-    /// future to allow for clock skew, so an attempt that begins 5 ms after it leaves no failure either. But that
-    /// attempt is checked against the present password, so identical binds must still wait for it.
+    /// Stops new binds from waiting for attempts that were already in flight when the name's cached failures were
+    /// cleared. At a cluster member, a flush applies a little into the future to allow for clock skew, so the failure
+    /// of an attempt that begins 5 ms later is not cached either. But that attempt is checked against the present
+    /// password, so identical binds must still wait for it.
     fn close_outdated(&mut self, name: usize) {
         for attempt in self.in_flight.values_mut().filter(|attempt| attempt.pair.0 == name) {
             attempt.closed |= self.names[name].is_purged(password(attempt.pair), attempt.started);
@@ -203,7 +207,7 @@ impl ExactModel {
         }
     }
 
-    /// I3: a client gets result code 49 only for a password that the directory rejected.
+    /// Invariant I3: a client gets result code 49 only for a password that the directory rejected.
     pub(super) fn told_wrong(&self, pair: Pair) -> Result<(), String> {
         if self.refused.contains_key(&pair) {
             return Ok(());
@@ -211,8 +215,8 @@ impl ExactModel {
         Err(format!("I3: {pair:?} is told 49 though the directory never refused it"))
     }
 
-    /// I2: a refusal from the cache must come from an attempt that began after the last password change through the
-    /// proxy, and must end with the TTL of that failure.
+    /// Invariant I2: a rejection from the cache must come from an attempt that began after the last password change
+    /// through the proxy, and must end with the TTL of that failure.
     pub(super) fn told_from_store(&self, pair: Pair, now: Tick) -> Result<(), String> {
         let Some(recorded) = self.records.get(&pair).filter(|recorded| recorded.refuse_until > now) else {
             return Err(format!("I2: {pair:?} is refused beyond the life of its failure"));
@@ -225,9 +229,9 @@ impl ExactModel {
         }
     }
 
-    /// I2 for a bind that waited: if it arrived after a password change, it must not get the answer to an attempt from
-    /// before that change. This compares microseconds, because a bind may arrive just before a change in the same
-    /// millisecond.
+    /// Invariant I2, for a bind that waited for an identical one: if it arrived after a password change, it must not
+    /// get the answer to an attempt from before that change. This compares microseconds, because a bind may arrive just
+    /// before a change in the same millisecond.
     pub(super) fn told_as_waiter(&self, pair: Pair, parked: Micros, sent: Micros) -> Result<(), String> {
         match self.names[pair.0].changed_through {
             Some(changed) if sent < changed.at && changed.at < parked => {
@@ -243,8 +247,8 @@ impl ExactModel {
         }
     }
 
-    /// Records the end of an attempt, with the class of its answer (if any) and the side effects that the store
-    /// reported.
+    /// Records the end of an attempt, with the kind of answer that the directory gave (if any) and the side effects
+    /// that the negative cache reported.
     pub(super) fn ended(
         &mut self,
         id: u64,
@@ -262,8 +266,8 @@ impl ExactModel {
     }
 
     /// Of two passwords that have succeeded in the same millisecond, either may count as the last known-good one.
-    /// Members must agree on that without knowing which came first, so the store goes by their hashes, which this model
-    /// does not have.
+    /// Members must agree on that without knowing which came first, so the negative cache decides by the passwords'
+    /// hashes, which this model does not have.
     pub(super) fn break_tie(&mut self, pair: Pair, is_last_good_in_store: impl FnOnce() -> bool) {
         let name = &mut self.names[pair.0];
         let [(latest, at), (other, other_at)] = name.right[..] else { return };
@@ -334,7 +338,8 @@ impl ExactModel {
         SideEffects { others_purged, trust_turned }
     }
 
-    /// Handles the failure of the last known-good password. Returns whether that purged the name's other failures.
+    /// Handles the failure of the last known-good password. Returns whether that cleared the name's other cached
+    /// failures.
     fn last_good_failed(&mut self, pair: Pair, started: Tick, now: Tick) -> bool {
         let name = &mut self.names[pair.0];
         name.last_good = None;
@@ -345,7 +350,8 @@ impl ExactModel {
         }
         let earlier = name.others_purged.replace((started, password(pair)));
         if let Some((at, _)) = earlier.filter(|&(_, except)| except != password(pair)) {
-            // The store can exempt only one password from a purge, so the earlier purge now covers all passwords.
+            // The negative cache can exempt only one password when it clears a name's failures, so the earlier clearing
+            // now covers all passwords.
             self.purge_until(pair.0, at);
         }
         self.disturbed_names[pair.0] = true;
@@ -370,7 +376,7 @@ impl ExactModel {
         if let (true, Some(&(_, earlier))) = (is_third, name.right.last()) {
             let purged = name.purged.is_some_and(|purged| earlier <= purged);
             if !forgives && now < earlier.after(self.ttls.ttl) && !purged {
-                // More than two right passwords are in use at once. The store does not record the third.
+                // More than two correct passwords are in use at once. The negative cache does not record the third.
                 return;
             }
             self.purge_until(pair.0, earlier);
@@ -403,8 +409,9 @@ impl ExactModel {
         self.close_outdated(name);
     }
 
-    /// I1 over the whole run, by the directory's own count. If only expired TTLs let a wrong password through, it
-    /// cannot have reached the directory more often than its growing TTLs fit into the run.
+    /// Checks the directory's own failure counts for the whole run (invariant I1). If a wrong password is forwarded
+    /// only when its TTL expires, it cannot have reached the directory more often than its growing TTLs fit into the
+    /// run.
     pub(super) fn totals(&self, duration: Duration) -> Result<(), String> {
         for (pair, &count) in &self.refused {
             if self.disturbed_names[pair.0] || self.disturbed.contains_key(pair) {

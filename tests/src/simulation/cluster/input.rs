@@ -13,11 +13,11 @@ use super::world::World;
 /// An input of a process. While the process hangs, its inputs are queued.
 #[derive(Debug)]
 pub(super) enum Input {
-    /// Half a second has passed.
+    /// A timer tick, every half second.
     Beat,
-    /// An event for the node's thread.
+    /// An event for the thread that runs the cluster protocol.
     Node(NodeEvent),
-    /// The node's thread has no more input, and sends what it has batched.
+    /// The thread that runs the cluster protocol has no more input, and sends the messages that it has batched.
     Flush,
     Linked {
         link: LinkId,
@@ -45,15 +45,15 @@ pub(super) enum Input {
         attempt: u64,
         check: Option<Check>,
     },
-    /// The coordinator has not answered in time.
+    /// The member that coordinates the binds of this name has not answered in time.
     Deadline {
         ask: AskId,
     },
-    /// The retry delay after a coordinator could not answer has elapsed.
+    /// The coordinating member could not answer, and the delay before asking again has elapsed.
     AskAgain {
         ask: AskId,
     },
-    /// A session may have waited too long for another bind.
+    /// A session may have waited too long for the result of an identical bind.
     Impatient {
         session: u64,
     },
@@ -77,7 +77,7 @@ pub(super) enum Input {
         slot: usize,
     },
     Sweep,
-    /// The state file is due.
+    /// It is time to write the state file.
     Save {
         interval: Micros,
     },

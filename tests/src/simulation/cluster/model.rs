@@ -1,6 +1,6 @@
-//! The oracle of the cluster: a second, much simpler implementation of which node must know which failure, what
-//! invalidates a failure, and what the directory was asked and answered. It sees attempts, verdicts and purges as
-//! sessions and administrators do, and never a message between nodes.
+//! The reference model of the cluster: a second, much simpler implementation of which node must know which failure,
+//! what invalidates a failure, and what the directory was asked and answered. It sees binds, their results, and cache
+//! clearings as sessions and administrators do. It never sees a message between nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use super::super::login::{Pair, VERSION_2, password};
 use super::super::policy::Ttls;
 use super::plan::{MILLISECOND, Micros, SECOND};
 
-/// For this long after a success, the same password goes to the directory without a lease.
+/// For this long after a success, the same password is forwarded without asking the coordinating member for permission.
 const A_MOMENT: Micros = SECOND;
 
-/// Identifies one process from its start to its end. Runs are numbered across all slots.
+/// Identifies one proxy process from its start to its end. The numbers are unique across all members and restarts.
 pub(super) type Run = u32;
 
 /// One bind that was forwarded to the directory.
@@ -24,40 +24,40 @@ pub(super) type Run = u32;
 pub(super) struct Attempt {
     pub(super) pair: Pair,
     pub(super) run: Run,
-    /// When the coordinator was asked for a lease, or would have been.
+    /// When the coordinating member was asked for permission to forward this bind, or would have been.
     pub(super) asked: Micros,
     /// When the attempt began, in virtual time and by the clock of its node's cache.
     pub(super) began: Micros,
     pub(super) tick: Tick,
     /// Whether identical binds must wait for this attempt.
     pub(super) shared: bool,
-    /// Whether another member granted its lease.
+    /// Whether another member granted the permission to forward this bind.
     pub(super) granted: bool,
-    /// When its node got the outcome.
+    /// When the forwarding node got the outcome.
     pub(super) ended: Option<Micros>,
-    /// The directory's verdict, and its result code.
+    /// The result of the directory's password check, and its result code.
     pub(super) check: Option<Check>,
     pub(super) code: u32,
-    /// The failure that its node recorded, if any.
+    /// The failure that the forwarding node cached, if any.
     pub(super) recorded: Option<RecordedFailure>,
     /// Whether a node must keep the failure for its whole TTL. False if a jump of the clocks may have dropped it.
     pub(super) certain: bool,
 }
 
-/// A failure that was recorded.
+/// A failed bind that a node recorded in its negative cache.
 #[derive(Clone, Debug)]
 pub(super) struct RecordedFailure {
     pub(super) life: Duration,
     /// How long the failure may outlast its TTL, because the cluster's clock has fallen behind.
     overrun: Micros,
-    /// The process runs that must know of this invalidation, and since when.
+    /// The processes that must know of this invalidation, and since when.
     pub(super) known: BTreeMap<Run, Micros>,
 }
 
-/// What a node did when an attempt was over.
+/// What a node recorded in its cache when a forwarded bind ended.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Noticed {
-    /// The node recorded a failure, with this TTL and level.
+    /// The node cached a failure, with this TTL and backoff level.
     pub(super) learned: Option<(Duration, u8)>,
     /// The node recorded no failure, because the answer was outdated when it arrived.
     pub(super) late: bool,
@@ -65,18 +65,20 @@ pub(super) struct Noticed {
     pub(super) told: bool,
 }
 
-/// A purge or a success. It invalidates the failures of attempts that began no later than it.
+/// A purge (a clearing of cached failures) or a successful bind. It invalidates the failures of attempts that began no
+/// later than it.
 #[derive(Clone, Debug)]
 pub(super) struct Invalidation {
-    /// The name whose failures it invalidates. `None`: all names.
+    /// The name whose cached failures are invalidated. `None`: all names.
     pub(super) name: Option<usize>,
     /// Invalidates only the failures of this password, which has succeeded.
     pub(super) only: Option<u32>,
-    /// Spares the failures of this password: it was the last known-good one, and its failure caused the purge.
+    /// The password whose failures stay cached. It was the last known-good one, and its failure caused the others to be
+    /// cleared.
     pub(super) except: Option<u32>,
     pub(super) at: Micros,
     pub(super) tick: Tick,
-    /// The process runs that must know of this invalidation, and since when.
+    /// The processes that must know of this invalidation, and since when.
     pub(super) known: BTreeMap<Run, Micros>,
     pub(super) what: &'static str,
 }
@@ -88,44 +90,46 @@ impl Invalidation {
             && self.except != Some(password(pair))
     }
 
-    /// Whether this is certain to invalidate the failure of that attempt.
+    /// Whether this invalidation is certain to clear the cached failure of `attempt`.
     fn forgives(&self, attempt: &Attempt, Tolerance { max_clock_skew, unordered, .. }: Tolerance) -> bool {
-        // An attempt that waited for its coordinator is stamped with the time when it began to wait.
+        // An attempt that waited for its coordinating member has the timestamp at which it began to wait.
         let purges = self.only.is_none() && self.except.is_none();
         let until = if purges { self.tick.0 + max_clock_skew / MILLISECOND } else { self.tick.0 };
-        // A restored timestamp may come from another clock, and be in the future by this node's clock.
+        // A timestamp from a state file may come from another clock, and be in the future by this node's clock.
         let is_clearly_later = purges && unordered.is_some_and(|unordered| attempt.began + unordered < self.at);
         // Within the same microsecond, either the attempt or the invalidation may have been first.
         self.concerns(attempt.pair) && (attempt.tick.0 <= until || is_clearly_later) && attempt.began < self.at
     }
 }
 
-/// Identifies a fact that processes gossip.
+/// Identifies a cache update that processes gossip: a failure or an invalidation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FactId {
     RecordedFailure(u64),
     Invalidation(u64),
 }
 
-/// Which facts one process must have received from another after a fault.
+/// Which cache updates one process must have received from another after a network fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Shared {
-    /// Anti-entropy has run between the two processes.
+    /// The two processes have compared their caches (anti-entropy), so each has all that the other knew.
     AllThatItKnew,
     /// There was only gossip, and a member gossips only what it has learned first-hand.
     WhatItLearnedFirst,
 }
 
-/// The slack that the checks allow between nodes.
+/// The timing differences between nodes that the simulation's checks tolerate.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tolerance {
     /// How far the clocks of connected nodes may be apart, which is also the longest time that a message takes.
     pub(super) apart: Micros,
-    /// How far ahead of its own clock a purge reaches.
+    /// How far into the future a clearing of cached failures applies, to allow for clock skew.
     pub(super) max_clock_skew: Micros,
-    /// Whether no queue ever overflows, so that a coordinator learns the failure of every attempt that it granted.
+    /// Whether no send queue ever overflows, so that a coordinating member learns the failure of every bind that it
+    /// permitted.
     pub(super) nothing_is_dropped: bool,
-    /// With state files: a purge that comes this long after an attempt invalidates it, whatever their timestamps say.
+    /// Set in runs with state files. If cached failures are cleared at least this long after an attempt, its failure is
+    /// cleared too, whatever the timestamps say.
     pub(super) unordered: Option<Micros>,
 }
 
@@ -134,7 +138,7 @@ pub(super) struct Model {
     ttls: Ttls,
     tolerance: Tolerance,
     attempts: BTreeMap<u64, Attempt>,
-    /// The attempts of each pair, in order.
+    /// The forwarded binds of each name and password, in order.
     of_pair: BTreeMap<Pair, Vec<u64>>,
     invalidations: BTreeMap<u64, Invalidation>,
     next_invalidation: u64,
@@ -144,7 +148,7 @@ pub(super) struct Model {
     successes: BTreeMap<usize, Vec<u32>>,
     /// The times at which a process died and all the others noticed at once.
     losses: Vec<Micros>,
-    /// How far restarts may have moved the end of a TTL, in either direction.
+    /// How far restarts from state files may have moved the expiry of a cached failure, in either direction.
     moved: Micros,
     /// The time that no clock has counted, because a clock was set back while its process was down.
     uncounted: Micros,
@@ -171,13 +175,13 @@ impl Model {
         self.of_pair.get(&pair).into_iter().flatten().filter_map(|id| self.attempts.get(id))
     }
 
-    /// How long beyond its TTL an entry may still be used, because of message delays and clock drift.
+    /// How long beyond its TTL a cache entry may still be used, because of message delays and clock drift.
     fn grace(&self, life: Micros) -> Micros {
         2 * self.tolerance.apart + life / 4000 + 2 * MILLISECOND + self.moved
     }
 
-    /// I1: checks that an attempt may begin. For another run, `together` returns since when both have been in a group
-    /// in which all members see each other, so that they ask the same coordinator for leases.
+    /// Checks that a bind may be forwarded (invariant I1). For another process, `together` returns since when both have
+    /// been among members that all see each other, so that they ask the same coordinating member for permission.
     pub(super) fn begins(
         &mut self,
         id: u64,
@@ -187,8 +191,8 @@ impl Model {
         let (pair, now) = (attempt.pair, attempt.began);
         // If the session began before a jump of the clocks, later binds do not wait for its attempt.
         attempt.certain &= attempt.asked >= self.jumped;
-        // An attempt can wait for its lease while a purge or a success outdates it. No bind waits for an outdated
-        // attempt, so it need not be the only one.
+        // While an attempt waits for permission to be forwarded, a cache clearing or a success can outdate it. No bind
+        // waits for an outdated attempt, so an identical attempt may be in flight.
         let must_be_alone = attempt.shared && !self.may_be_forgiven(&attempt);
         let stands_in_the_way = |other: &&Attempt| {
             let is_alive = |ended| other.recorded.as_ref().is_some_and(|recorded| now < ended + micros(recorded.life));
@@ -232,13 +236,13 @@ impl Model {
         self.losses.push(now);
     }
 
-    /// Whether the coordinator that granted one of two attempts may have died between them. The next coordinator then
-    /// grants the other attempt, because it knows nothing of the first until its outcome is gossiped.
+    /// Whether the coordinating member that permitted one of two identical binds may have died between them. Its
+    /// successor then permits the other bind, because it knows nothing of the first until its outcome is gossiped.
     fn is_orphaned(&self, first: &Attempt, second: &Attempt) -> bool {
         let apart = self.tolerance.apart;
         let is_unheard = first.ended.is_none_or(|ended| ended + 2 * apart >= second.began);
-        // The dead coordinator's last grant may still have been in transit, so that attempt can begin a little after
-        // the death.
+        // The dead coordinating member's last permission may still have been in transit, so the permitted bind can
+        // begin a little after the death.
         let before = |attempt: &Attempt, lost| attempt.began <= if attempt.granted { lost + apart } else { lost };
         let mut losses = self.losses.iter().filter(|&&lost| lost <= second.began);
         is_unheard && losses.any(|&lost| before(first, lost) || before(second, lost))
@@ -247,10 +251,10 @@ impl Model {
     /// Whether a later failure has replaced this one and has already expired. That can happen because the failure of
     /// the last known-good password gets a short TTL.
     fn is_superseded(&self, attempt: &Attempt, now: Micros) -> bool {
-        // The tick of a restored failure may come from another clock.
+        // The timestamp of a failure that was restored from a state file may come from another clock.
         let has_state_files = self.tolerance.unordered.is_some();
-        // A restore can move a timestamp back by a network delay. If two members make attempts within that time, either
-        // attempt may count as the later one.
+        // Restoring a state file can move a timestamp back by a network delay. If two members make attempts within that
+        // time, either attempt may count as the later one.
         let may_be_later =
             |other: &Attempt| other.began + if other.run == attempt.run { 0 } else { self.moved } > attempt.began;
         let is_later = |other: &&Attempt| other.tick >= attempt.tick || (has_state_files && may_be_later(other));
@@ -260,7 +264,8 @@ impl Model {
         })
     }
 
-    /// Whether the password succeeded so recently that the attempt may be sent without a lease.
+    /// Whether the password succeeded so recently that it may be forwarded without permission from the coordinating
+    /// member.
     fn needs_no_lease(&self, attempt: &Attempt) -> bool {
         let moment = A_MOMENT + self.grace(A_MOMENT);
         let other_version = (attempt.pair.0, attempt.pair.1 ^ VERSION_2);
@@ -269,7 +274,8 @@ impl Model {
         right.any(|other| other.ended.is_none_or(|ended| ended + moment > attempt.asked))
     }
 
-    /// Whether any purge or success may have invalidated the attempt's failure, allowing for clock skew and delays.
+    /// Whether any cache clearing or successful bind may have invalidated the attempt's failure, allowing for clock
+    /// skew and delays.
     fn may_be_forgiven(&self, attempt: &Attempt) -> bool {
         let reach = self.tolerance.max_clock_skew + self.tolerance.apart;
         self.invalidations.values().rev().filter(|invalidation| invalidation.concerns(attempt.pair)).any(
@@ -291,7 +297,7 @@ impl Model {
         self.attempts.get(&id)
     }
 
-    /// Records the outcome of an attempt, as its node sees it. Returns the fact that the node must now gossip.
+    /// Records the outcome of an attempt, as its node sees it. Returns the cache update that the node must now gossip.
     pub(super) fn ended(
         &mut self,
         id: u64,
@@ -308,8 +314,8 @@ impl Model {
         match class {
             None | Some(VerdictClass::NotAboutPassword | VerdictClass::PasswordWasRight) => Ok(None),
             Some(VerdictClass::Success) if !told => {
-                // The success is not gossiped: the password was already the last known-good one, or a change overtook
-                // it. So no node has to know of it, but its own node may have dropped a failure because of it.
+                // The success is not gossiped: the password was already the last known-good one, or a password change
+                // overtook it. So no node has to know of it, but its own node may have dropped a failure because of it.
                 let (name, only) = (Some(pair.0), Some(password(pair)));
                 let known = BTreeMap::new();
                 self.invalidate(Invalidation { name, only, except: None, at: now, tick, known, what: "a success" });
@@ -330,8 +336,8 @@ impl Model {
                         .values()
                         .filter(|invalidation| is_of_it(invalidation))
                         .max_by_key(|invalidation| invalidation.tick);
-                    // The node replaces the older success with a purge that has the same timestamp, which may
-                    // invalidate all earlier failures of the name.
+                    // The node replaces the older success with a clearing of cached failures that has the same
+                    // timestamp. That may invalidate all earlier failures of the name.
                     let purge = last.map(|last| Invalidation { only: None, known: BTreeMap::new(), ..last.clone() });
                     self.invalidations.retain(|_, invalidation| !is_of_it(invalidation));
                     purge.map(|purge| self.invalidate(purge));
@@ -363,7 +369,7 @@ impl Model {
         }
     }
 
-    /// Checks that a failure which was not recorded had been invalidated, or was already known.
+    /// Checks that a node had a reason not to cache a failure: the failure had been invalidated, or was already known.
     fn must_not_be_recorded(&self, attempt: &Attempt, late: bool) -> Result<(), String> {
         // If the failure of a later attempt has already arrived, that one counts instead.
         let mut others = self.of(attempt.pair).filter(|other| other.recorded.is_some());
@@ -383,7 +389,7 @@ impl Model {
         FactId::Invalidation(self.next_invalidation)
     }
 
-    /// I2 and I3: checks that a node may give this answer from its cache.
+    /// Checks that a node may give this answer from its cache (invariants I2 and I3).
     pub(super) fn told_from_store(&self, run: Run, pair: Pair, code: u32, now: Micros) -> Result<(), String> {
         let mut reasons = Vec::new();
         for attempt in self.of(pair).rev() {
@@ -421,15 +427,15 @@ impl Model {
         }
     }
 
-    /// Returns a purge or success that invalidates the attempt's failure, and that the run had to know by the time
-    /// `before`.
+    /// Returns a cache clearing or success that invalidates the attempt's failure, and that the process `run` had to
+    /// know by the time `before`.
     fn forgiven_at(&self, run: Run, attempt: &Attempt, before: Micros) -> Option<&Invalidation> {
         let knows = |invalidation: &&Invalidation| invalidation.known.get(&run).is_some_and(|&since| since <= before);
         self.invalidations.values().filter(|invalidation| invalidation.forgives(attempt, self.tolerance)).find(knows)
     }
 
-    /// I2 and I3 for a bind that has waited for an identical one since `parked`. The coordinator may have received the
-    /// outcome up to `held` late, if a connection stalled or a process hung.
+    /// Checks the answer to a bind that has waited for an identical one since `parked` (invariants I2 and I3). The
+    /// coordinating member may have received the outcome up to `held` late, if a connection stalled or a process hung.
     pub(super) fn told_as_waiter(
         &self,
         run: Run,
@@ -445,8 +451,8 @@ impl Model {
         let supported = self.of(pair).rev().any(|attempt| {
             let in_time = attempt.ended.is_some_and(|ended| ended + held + 2 * self.tolerance.apart >= parked);
             let said = attempt.check.is_some_and(|check| check != Check::Right) && attempt.code == code;
-            // A success of the same password is not a violation. The waiter may have come after that success and before
-            // the refusal arrived, and the later answer counts.
+            // An earlier success of the same password does not make this rejection a violation. The waiting bind may
+            // have come after that success and before the rejection arrived, and the later answer counts.
             let before = parked.saturating_sub(1);
             in_time
                 && said
@@ -455,7 +461,7 @@ impl Model {
         if supported { Ok(()) } else { self.told_from_store(run, pair, code, now) }
     }
 
-    /// Notes that a run must know a fact from now on.
+    /// Notes that the process `run` must know a gossiped cache update from now on.
     pub(super) fn knows(&mut self, fact: FactId, run: Run, now: Micros) {
         match fact {
             FactId::RecordedFailure(id) => {
@@ -471,7 +477,7 @@ impl Model {
         }
     }
 
-    /// Notes that a run has had the time to get what `other` knew at `since`.
+    /// Notes that the process `run` has had time to receive the cache updates that `other` knew at `since`.
     pub(super) fn knows_of(&mut self, run: Run, other: Run, shared: Shared, since: Micros, now: Micros) {
         let knew = |known: &BTreeMap<Run, Micros>| {
             let Some(&at) = known.get(&other).filter(|&&at| at <= since) else { return false };
@@ -483,7 +489,7 @@ impl Model {
         for invalidation in self.invalidations.values_mut().filter(|invalidation| knew(&invalidation.known)) {
             invalidation.known.entry(run).or_insert(now);
         }
-        // Anti-entropy skips failures that are about to expire.
+        // When nodes compare their caches (anti-entropy), they skip failures that are about to expire.
         let long = |attempt: &&mut Attempt| match (attempt.ended, &attempt.recorded) {
             (Some(ended), Some(recorded)) => ended + micros(recorded.life) > now + ENDS_SOON,
             _ => false,
@@ -494,7 +500,8 @@ impl Model {
         }
     }
 
-    /// Notes that a run has joined, and so must know everything that all of `others` knew at the time `before`.
+    /// Notes that the process `run` has joined the cluster, and so must know everything that all of `others` knew at
+    /// the time `before`.
     pub(super) fn knows_what_all_know(&mut self, run: Run, others: &[Run], before: Micros, now: Micros) {
         let all_know = |known: &BTreeMap<Run, Micros>| {
             others.iter().all(|other| known.get(other).is_some_and(|&since| since <= before))
@@ -508,9 +515,9 @@ impl Model {
         }
     }
 
-    /// Notes that a run has restored the file that an `earlier` run has `written`. The run must know the purges in the
-    /// file. If the clocks allow an exact restore, it must know all other facts too, with times that are wrong by at
-    /// most `off`.
+    /// Notes that the process `run` has restored the state file that an `earlier` process has `written`. It must know
+    /// the cache clearings in the file. If the clocks allow an exact restore, it must know the failures and successes
+    /// too, with times that are wrong by at most `off`.
     pub(super) fn restores(
         &mut self,
         run: Run,
@@ -530,19 +537,20 @@ impl Model {
         }
     }
 
-    /// Notes that any failure so far may have been invalidated, although no run must know of that.
+    /// Notes that any failure cached so far may have been invalidated, although no process is required to know of that.
     pub(super) fn may_have_purged_all(&mut self, at: Micros, tick: Tick) {
         let (known, what) = (BTreeMap::new(), "a restored purge");
         self.invalidate(Invalidation { name: None, only: None, except: None, at, tick, known, what });
     }
 
-    /// Notes that a process underestimates its downtime, so that its failures seem younger.
+    /// Notes that a process underestimates its downtime, so that the failures in its state file seem younger.
     pub(super) fn clock_was_set_back(&mut self, by: Micros) {
         self.uncounted += by;
         self.tolerance.unordered = self.tolerance.unordered.map(|unordered| unordered + by);
     }
 
-    /// Notes that the only running member takes the cluster's time from a message that has waited up to `late`.
+    /// Notes that the only running member sets its cluster clock from a message that was delayed by up to `late`.
+    /// Cached failures may then outlast their TTL by that much.
     pub(super) fn clock_was_adopted_late(&mut self, late: Micros) {
         for recorded in self.attempts.values_mut().filter_map(|attempt| attempt.recorded.as_mut()) {
             recorded.overrun += late;
@@ -556,7 +564,7 @@ impl Model {
         }
     }
 
-    /// Whether the last recorded failure of this pair was recorded by another process run.
+    /// Whether the last cached failure of this name and password was recorded by a process other than `run`.
     pub(super) fn was_learned_elsewhere(&self, run: Run, pair: Pair) -> bool {
         self.of(pair).rev().find(|attempt| attempt.recorded.is_some()).is_some_and(|attempt| attempt.run != run)
     }
@@ -586,7 +594,8 @@ fn micros(duration: Duration) -> Micros {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Anti-entropy skips failures that expire within this time.
+/// When nodes compare their caches (anti-entropy), they skip failures that expire within this time.
 const ENDS_SOON: Micros = 6 * SECOND;
-/// How long anti-entropy may take to repair what gossip missed, once two nodes see each other again.
+/// How long a comparison of caches (anti-entropy) may take to repair what gossip missed, once two nodes see each other
+/// again.
 pub(super) const REPAIR: Micros = 5 * SECOND;

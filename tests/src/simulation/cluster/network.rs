@@ -24,11 +24,11 @@ pub(super) struct Link {
     pub(super) last: [Micros; 2],
     /// What each end sent while the connection was stalled. It is retransmitted when traffic flows again.
     stalled: [Vec<Parcel>; 2],
-    /// Whether facts were dropped at that end's queue since it was empty last.
+    /// For each end, whether its send queue has dropped gossip since it was last empty.
     pub(super) overflowed: [bool; 2],
     /// How many ends know that the connection is up.
     pub(super) up: u8,
-    /// Nothing arrives any more.
+    /// Whether the connection is broken, so that nothing arrives any more.
     pub(super) broken: bool,
 }
 
@@ -43,7 +43,8 @@ pub(super) enum Parcel {
 pub(super) struct Network {
     next: u64,
     pub(super) links: BTreeMap<LinkId, Link>,
-    /// The number of active faults that block traffic from the first slot to the second.
+    /// The number of active network faults that block traffic from the member at the first index to the member at the
+    /// second.
     blocked: [[u32; SLOTS]; SLOTS],
 }
 
@@ -60,7 +61,7 @@ impl Network {
         self.blocked[from][to] += 1;
     }
 
-    /// Removes one block. If traffic flows again, returns the parcels that were stalled.
+    /// Ends one network fault between two members. If traffic flows again, returns the data that was stalled.
     pub(super) fn unblock(&mut self, from: usize, to: usize) -> Vec<(LinkId, usize, Parcel)> {
         self.blocked[from][to] -= 1;
         if !self.flows(from, to) {
@@ -99,7 +100,7 @@ impl Network {
         (0..2).find(|&end| link.ends[end].run == run && link.open[end])
     }
 
-    /// Queues a parcel if the connection is stalled.
+    /// Queues the data if the connection is stalled, and otherwise returns it.
     pub(super) fn stall(&mut self, id: LinkId, end: usize, parcel: Parcel) -> Option<Parcel> {
         let link = self.links.get_mut(&id)?;
         let (from, to) = (link.ends[end].slot, link.ends[1 - end].slot);
@@ -117,7 +118,7 @@ impl Network {
         link.last[end]
     }
 
-    /// Returns the connections that a process run has open.
+    /// Returns the connections that the process `run` has open.
     pub(super) fn of_run(&self, run: u32) -> Vec<(LinkId, usize)> {
         let ends = |(&id, link): (&LinkId, &Link)| {
             (0..2).find(|&end| link.ends[end].run == run && link.open[end]).map(|end| (id, end))
@@ -125,7 +126,7 @@ impl Network {
         self.links.iter().filter_map(ends).collect()
     }
 
-    /// The connections between two slots.
+    /// The connections between two members.
     pub(super) fn between(&self, one: usize, other: usize) -> Vec<LinkId> {
         let joins = |link: &Link| {
             let slots = [link.ends[0].slot, link.ends[1].slot];

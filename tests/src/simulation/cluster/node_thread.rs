@@ -1,4 +1,5 @@
-//! The thread that runs the node of a process: its events and its effects.
+//! Simulates the thread that runs a process's cluster protocol (its node): the events that it gets, and the actions
+//! that it requests.
 
 use std::time::Duration;
 
@@ -12,14 +13,14 @@ use super::troubles::LATEST_ECHO;
 use super::world::{Event, World};
 
 impl World {
-    /// Hands the cache's effects to the node's thread, which gossips them.
+    /// Hands the negative cache's changes to the cluster protocol thread, which gossips them.
     pub(super) fn publish(&mut self, slot: usize, effects: Vec<StoreEffect>) {
         if !effects.is_empty() {
             self.tell_node(slot, NodeEvent::Learned(effects));
         }
     }
 
-    /// The node's thread handles one event at a time.
+    /// Delivers an event to the cluster protocol thread, which handles one at a time.
     pub(super) fn tell_node(&mut self, slot: usize, event: NodeEvent) {
         if !self.plan.is_clustered {
             return;
@@ -44,7 +45,7 @@ impl World {
         Ok(())
     }
 
-    /// Carries out the node's effects.
+    /// Carries out the actions that the cluster protocol has requested, such as sending messages.
     pub(super) fn apply(&mut self, slot: usize, effects: Vec<NodeEffect<u64>>) -> Result<(), String> {
         for effect in effects {
             let Some(process) = &mut self.processes[slot] else { return Ok(()) };
@@ -65,15 +66,15 @@ impl World {
                 NodeEffect::SetClock(tick) => {
                     let raised = process.clock.tick(self.now).until(tick);
                     process.clock.set(self.now, tick);
-                    // Before the node serves, it may have restored its state file, or copied purges whose times a clock
-                    // jump shifts.
+                    // Even before the node serves clients, it may have timestamps that a clock jump shifts: from its
+                    // state file, or from cache clearings that it copied from other members.
                     let has_purges =
                         process.cache.stats().names > 0 || process.cache.shards().flushed_all() != EventTime::NEVER;
                     let has_early_facts = process.restart.has_restored || has_purges;
                     let has_facts = process.joined || (self.plan.save_interval.is_some() && has_early_facts);
                     if has_facts && raised > Duration::from_secs(5) {
-                        // The node's cached failures are dropped, and no new bind waits for an attempt from before the
-                        // jump.
+                        // After a large clock jump, the node's cached failures are dropped, and no new bind waits for
+                        // an attempt from before the jump.
                         self.note(|| format!("node {slot}: its clock was far behind"));
                         self.model.clocks_jumped(self.now);
                         self.disturb_all(slot);
@@ -81,8 +82,8 @@ impl World {
                         && self.plan.save_interval.is_some()
                         && raised > Duration::from_micros(self.one_time())
                     {
-                        // Only runs with state files have host clocks that are a few seconds apart. Existing TTLs end
-                        // earlier by the size of the jump.
+                        // A small clock jump makes existing TTLs end earlier by the size of the jump. It occurs only in
+                        // runs with state files, whose host clocks are a few seconds apart.
                         self.model.clocks_jumped(self.now);
                     }
                 }
@@ -103,9 +104,9 @@ impl World {
             MetricEvent::SyncDiffered => self.report.repaired += 1,
             MetricEvent::ClockJumped => self.report.jumped += 1,
             MetricEvent::Propagated { milliseconds } => {
-                // The two clocks can be apart by the time that a message takes. A message that was delayed by a hanging
-                // process or a stalled connection may be older still. So may a duplicated message, whose failure is new
-                // again once the node has forgotten it.
+                // The clocks of two nodes can be apart by the time that a message takes. A message that was delayed by
+                // a hanging process or a stalled connection may be older still. The same holds for a duplicated
+                // message, whose failure looks new once the node has forgotten it.
                 let echo = if self.plan.echoes { LATEST_ECHO } else { 0 };
                 let bound = (2 * self.plan.slowest() + echo) / MILLISECOND + 2;
                 let calm = self.now > self.views_changed + 20 * SECOND;

@@ -1,4 +1,5 @@
-//! The scenario that is drawn from a seed: the number of nodes, the network, and the faults with their times.
+//! The scenario of a cluster simulation, generated from a seed: the number of nodes, the network, and the faults with
+//! their times.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub(super) enum Coordination {
     Local,
 }
 
-/// The rates of random faults.
+/// The rates of random network and directory faults.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Faults {
     /// The directory loses requests and answers, is slow and sometimes busy; clients hang up.
@@ -40,11 +41,11 @@ pub(super) struct Faults {
 /// A fault or an operational event in the cluster.
 #[derive(Clone, Debug)]
 pub(super) enum Trouble {
-    /// Bytes between these slots and the others stop, in both directions or only outwards.
+    /// Traffic stops between the members in `side` and the others, in both directions or only outwards.
     Partition { side: Vec<usize>, both: bool, lasts: Micros },
-    /// Bytes between two slots stop, though both reach the others.
+    /// Traffic stops between two members, although both still reach the others.
     Split { between: (usize, usize), both: bool, lasts: Micros },
-    /// All connections of a pair of slots break.
+    /// All connections between two members break.
     Break { between: (usize, usize) },
     /// The process crashes. If `silent`, its connections are not even closed. It restarts after `again`, if that is
     /// set.
@@ -54,7 +55,7 @@ pub(super) enum Trouble {
     KillHolder { again: Option<Micros> },
     /// The process leaves the cluster gracefully. It restarts after `again`, if that is set.
     Leave { slot: usize, again: Option<Micros> },
-    /// A slot that was empty gets a process.
+    /// A new member starts at a position (slot) that had no process.
     Join { slot: usize },
     /// The process is stopped, and goes on later.
     Hang { slot: usize, lasts: Micros },
@@ -62,7 +63,7 @@ pub(super) enum Trouble {
     Rotate { pause: Micros },
     /// Every process is replaced, one after the other.
     Roll { pause: Micros },
-    /// The wall clock of a slot is shifted by the given number of microseconds.
+    /// The wall clock of a member's host is shifted by the given number of microseconds.
     SetHostClock { slot: usize, by: i64 },
 }
 
@@ -79,7 +80,7 @@ pub(super) enum Action {
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) name: usize,
-    /// The password that it always sends. `None`: whichever is right at the moment.
+    /// The password that the client always sends. `None`: whichever password is correct at the moment.
     pub(super) password: Option<u32>,
     pub(super) version_2: bool,
     pub(super) every: Micros,
@@ -89,10 +90,10 @@ pub(super) struct Client {
     pub(super) spread: bool,
 }
 
-/// Everything that is decided before a run.
+/// The scenario of a simulation run, which is decided before the run starts.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
-    /// False for a pod without `cluster` in its configuration, whose node never runs.
+    /// False for a pod without `cluster` in its configuration, which never runs the cluster protocol.
     pub(super) is_clustered: bool,
     pub(super) duration: Micros,
     pub(super) ttls: Ttls,
@@ -100,11 +101,12 @@ pub(super) struct Plan {
     pub(super) names: usize,
     pub(super) clients: Vec<Client>,
     pub(super) actions: Vec<(Micros, usize, Action)>,
-    /// Slots that have a process from the start.
+    /// The number of members that run from the start.
     pub(super) first: usize,
     /// Whether the initial processes start one after the other (as in a StatefulSet) or all at once.
     pub(super) staggered: bool,
-    /// Whether every slot is listed for ever, as in a static list, or as long as it has a process.
+    /// Whether discovery always lists every member's address, as a static list does, or only while the member has a
+    /// process.
     pub(super) static_list: bool,
     pub(super) troubles: Vec<(Micros, Trouble)>,
     pub(super) faults: Faults,
@@ -113,24 +115,25 @@ pub(super) struct Plan {
     /// When the directory cannot be reached.
     pub(super) outage: Range<Micros>,
     pub(super) refuses_version_2: bool,
-    /// Whether each name has a server of its own, so that none is suspect for rejecting many names. During a rotation
-    /// the store counts a name under each of its keys, which the exact model does not follow.
+    /// Whether each name has its own directory server, so that no server comes under suspicion for rejecting many
+    /// names. During a key rotation, the negative cache counts a name once for each hashing key, which `exact_model`
+    /// does not imitate.
     pub(super) has_server_per_name: bool,
     pub(super) coordination: Coordination,
-    /// One-way latency for each ordered pair of slots, and how much it varies.
+    /// One-way latency for each ordered pair of members, and how much it varies.
     pub(super) latency: [[Micros; SLOTS]; SLOTS],
     pub(super) jitter: Micros,
-    /// How wrong each slot's wall clock is, and how fast it runs (parts per million too fast).
+    /// How wrong each member's wall clock is, and how fast it runs (parts per million too fast).
     pub(super) skew: [Micros; SLOTS],
     pub(super) drift: [i64; SLOTS],
-    /// The time that an event takes from a session to the node's thread.
+    /// The time that an event takes from a session to the cluster protocol thread.
     pub(super) hop: Micros,
-    /// How long the node's thread batches messages before it sends them.
+    /// How long the cluster protocol thread batches messages before it sends them.
     pub(super) batch: Micros,
     /// Whether messages are encoded and decoded on their way.
     pub(super) octets: bool,
-    /// Whether facts are delivered a second time, late and out of order. TCP never does that, but the protocol must not
-    /// rely on it.
+    /// Whether gossip messages are delivered a second time, late and out of order. TCP never does that, but the
+    /// protocol must not rely on it.
     pub(super) echoes: bool,
     pub(super) sweep_interval: Micros,
     /// How often a process writes its state file. `None` if it has none.
@@ -211,7 +214,8 @@ impl Plan {
             }
         }
         if plan.troubles.iter().any(|(_, trouble)| matches!(trouble, Trouble::Rotate { .. })) {
-            // A success from before a key rotation does not clear failures that were recorded after the rotation.
+            // Disable the password backend's outage, because a success from before a key rotation does not clear
+            // failures that were recorded after the rotation.
             plan.checker_away = 0..0;
         }
         for slot in first..slots {
@@ -224,7 +228,8 @@ impl Plan {
         let changes = random.random_bool(0.5);
         for name in 0..self.names {
             for _ in 0..random.random_range(1..4) {
-                // Passwords 0 to 4. At first 0 is right, and a change may make another one right.
+                // Clients use passwords 0 to 4. At first 0 is correct, and a password change may make another one
+                // correct.
                 let password = random.random_bool(0.75).then(|| random.random_range(0..5));
                 let every = self.duration / random.random_range(4..30);
                 let at_once = if random.random_bool(0.4) { random.random_range(2..9) } else { 1 };
@@ -276,7 +281,7 @@ impl Plan {
         !self.is_clustered || (self.first == 1 && self.troubles.is_empty())
     }
 
-    /// How far ahead of its own clock a purge reaches.
+    /// How far into the future a clearing of cached failures applies, to allow for clock skew.
     pub(super) fn max_clock_skew(&self) -> Duration {
         if self.is_clustered { CLOCKS_APART } else { Duration::ZERO }
     }
@@ -287,7 +292,7 @@ impl Plan {
         latency + self.jitter + self.hop + self.batch + MILLISECOND
     }
 
-    /// Whether a coordinator's answer is certain to arrive before the deadline.
+    /// Whether a coordinating member's permission to forward a bind is certain to arrive before the deadline.
     pub(super) fn coordinators_answer_in_time(&self) -> bool {
         self.coordination == Coordination::Strict || 2 * self.slowest() < 90 * MILLISECOND
     }

@@ -1,4 +1,5 @@
-//! One run of a process: its cache, its node, its clock, and what its sessions are waiting for.
+//! One simulated proxy process from start to end: its cache, its cluster protocol state, its clock, and what its
+//! sessions are waiting for.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,10 +19,11 @@ use super::plan::{Micros, Plan};
 use super::session::{Asking, Parked, Session};
 use super::state_files::Restart;
 
-/// Four shards, each with room for all that the clients of a plan present. Every sweep and every beat visits all shards.
+/// The size of the negative cache: four shards, each with room for all passwords that the simulated clients send. It is
+/// small because every expiry sweep and every timer tick visits all shards.
 const MAX_ENTRIES: u32 = 256;
 
-/// A waiter in a cache: a session by its number, or another member.
+/// Who waits in the cache for the result of an identical bind: a local session (by its number), or another member.
 pub(super) type Waiter = bindproxy_core::cluster::waiter::Waiter<u64>;
 
 /// The clock of a machine.
@@ -55,7 +57,7 @@ pub(super) struct Moment {
     pub(super) tick: Tick,
 }
 
-/// The state of the outgoing connection to the process of another slot.
+/// The state of the outgoing connection to another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Dial {
     Trying,
@@ -71,14 +73,14 @@ pub(super) struct Process {
     pub(super) started: Micros,
     pub(super) restart: Restart,
     pub(super) joined: bool,
-    /// The process runs from which this process has received part of a snapshot.
+    /// The processes from which this process has received part of a cache snapshot.
     pub(super) copied_from: Vec<u32>,
     pub(super) leaving: bool,
     pub(super) hung: bool,
     /// The inputs that arrived while the process hung.
     pub(super) late: Vec<Input>,
     pub(super) flush_due: bool,
-    /// When the last event arrives at the node's thread. Later ones must not overtake it.
+    /// When the last event arrives at the cluster protocol thread. Later events must not overtake it.
     pub(super) thread: Micros,
     /// The sessions that wait for an identical bind, by session number.
     pub(super) parked: BTreeMap<u64, Parked>,
@@ -149,7 +151,7 @@ impl Process {
     }
 }
 
-/// `cluster.nodeName` of a slot.
+/// The `cluster.nodeName` of the member with this index.
 pub(super) fn name_of(slot: usize) -> String {
     format!("node-{slot}")
 }
@@ -162,7 +164,7 @@ pub(super) fn key_ids(stage: u8) -> KeyIds {
     }
 }
 
-/// Returns the settings of the store before a rotation or after it.
+/// Returns the settings of the negative cache before or after a rotation of the hashing key.
 pub(super) fn store_policy(plan: &Plan, fault: Option<Fault>, stage: u8) -> StorePolicy {
     let (current, previous) = if stage == 0 { (1, None) } else { (2, Some(1)) };
     let right = StorePolicy { max_clock_skew: plan.max_clock_skew(), ..policy(plan.ttls, current, previous) };

@@ -13,7 +13,8 @@ use super::plan::{Action, Client, Coordination, Faults, Micros, Plan, SECOND, SL
 
 impl Plan {
     pub(super) fn of_single_pod(random: &mut ChaCha8Rng) -> Self {
-        // With the shortest TTL, a slow answer outlasts flushes, rotations and the failures of other attempts.
+        // With the shortest TTL, a slow directory answer can still be in flight after flushes, key rotations, and the
+        // expiry of other attempts' failures.
         let ttl = [3, 20, 60, 300][random.random_range(0..4)];
         let first_ttl = if ttl == 3 { 1 } else { [2, 5, 10][random.random_range(0..3)] };
         let ttls = Ttls {
@@ -65,7 +66,8 @@ impl Plan {
         let changes = random.random_bool(0.6);
         for name in 0..self.names {
             for _ in 0..random.random_range(1..4) {
-                // Passwords 0 to 4. At first 0 is right, and a change may make another one right.
+                // Clients use passwords 0 to 4. At first 0 is correct, and a password change may make another one
+                // correct.
                 let password = random.random_bool(0.7).then(|| random.random_range(0..5));
                 let every = self.duration / random.random_range(8..50);
                 let at_once = if random.random_bool(0.3) { random.random_range(2..9) } else { 1 };
@@ -90,7 +92,8 @@ impl Plan {
     }
 }
 
-/// Returns a tenth of the run with this probability, and otherwise an empty range.
+/// With this probability, returns a time range that covers a tenth of the simulation run. Otherwise returns an empty
+/// range.
 fn a_tenth_of(duration: Micros, probability: f64, random: &mut ChaCha8Rng) -> Range<Micros> {
     let start = random.random_range(0..duration);
     start..start + if random.random_bool(probability) { duration / 10 } else { 0 }

@@ -34,7 +34,8 @@ pub(super) struct Restart {
     offset: i64,
     /// Whether the host's clock was set while the process was down, or the process has met a member with another time.
     is_in_doubt: bool,
-    /// Whether this process or an earlier run has met another member. If not, it represents a proxy without a cluster.
+    /// Whether this process or one that it has replaced has met another member. If not, it represents a proxy without a
+    /// cluster.
     has_met_others: bool,
 }
 
@@ -47,7 +48,7 @@ impl Restart {
 impl Plan {
     /// Gives the members state files, and adds restarts.
     pub(super) fn add_restarts(&mut self, random: &mut ChaCha8Rng) {
-        // A crash leaves a file that is up to this old.
+        // A crash leaves a state file that is at most one save interval old.
         self.save_interval = Some([1, 1, 7, 20][random.random_range(0..4)] * SECOND);
         let apart = [MILLISECOND, 8 * SECOND, 2 * HOUR, 2 * HOUR][random.random_range(0..4)];
         self.skew = std::array::from_fn(|_| 4 * HOUR + random.random_range(0..apart));
@@ -111,8 +112,8 @@ impl World {
         Tick((WALL + self.now + self.plan.skew[slot]) / MILLISECOND)
     }
 
-    /// How far members' clocks may differ and still count as synchronized: two message delays, plus the drift of a
-    /// whole run.
+    /// How far members' clocks may differ and still count as synchronized: two message delays, plus the clock drift of
+    /// a whole simulation run.
     pub(super) fn one_time(&self) -> Micros {
         2 * self.plan.slowest() + 30 * MILLISECOND
     }
@@ -134,8 +135,8 @@ impl World {
     pub(super) fn open_file(&mut self, slot: usize) -> Result<(), String> {
         let (now, host_time) = (self.now, self.host_time(slot));
         let is_set = |(_, trouble): &(Micros, Trouble)| matches!(trouble, Trouble::SetHostClock { .. });
-        // A single proxy can rely only on its host's clock, so that case is not simulated in runs that change the
-        // clock.
+        // A proxy without a cluster can rely only on its host's clock, so it is not simulated in runs that change a
+        // host's clock.
         let has_met_others = self.plan.troubles.iter().any(is_set);
         let Some(process) = &mut self.processes[slot] else { return Ok(()) };
         process.restart = Restart { offset: offset(host_time, now), has_met_others, ..Restart::default() };
@@ -171,7 +172,7 @@ impl World {
         Ok(())
     }
 
-    /// Notes that a process has received a message from another slot.
+    /// Notes that a process has received a message from another member.
     pub(super) fn meets(&mut self, slot: usize, other: usize) {
         let theirs = self.processes[other].as_ref().map(|process| match process.node.phase() {
             MemberPhase::Joining => (process.restart.offset, process.restart.is_in_doubt),
@@ -184,7 +185,7 @@ impl World {
         restart.is_in_doubt |= theirs.is_none_or(|(offset, doubt)| doubt || offset.abs_diff(restart.offset) > one_time);
     }
 
-    /// Tells the model what a process must know from its file, once its node has joined.
+    /// Tells the reference model what a process must know from its state file, once the process has joined the cluster.
     pub(super) fn note_restored(&mut self, slot: usize) {
         let (now, one_time) = (self.now, self.one_time());
         let Some(process) = &mut self.processes[slot] else { return };
@@ -201,14 +202,14 @@ impl World {
             }
             _ => false,
         });
-        // The state file of a single proxy can be restored under any cluster time.
+        // The state file of a proxy without a cluster can be restored exactly, whatever the cluster's clock shows.
         let is_exact = !has_stalled && (!process.restart.is_in_doubt || file.saved.by == Role::Single);
         self.note(|| format!("run {run} (node {slot}) restores {file:?}, exactly: {is_exact}"));
         self.report.restored += 1;
         self.report.restored_exactly += u64::from(is_exact);
         self.model.restores(run, file.run, file.written, is_exact, one_time, now);
         if !is_exact {
-            // The restored purges may count as if they were made now.
+            // The cache clearings in the state file may take effect as if they happened now.
             self.model.may_have_purged_all(now, self.tick(slot));
         }
         (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.disturb(slot, other));

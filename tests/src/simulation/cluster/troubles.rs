@@ -19,7 +19,7 @@ use super::world::{Event, WALL, World};
 /// A connection is closed after it has received nothing for this long.
 const SILENCE: Micros = 6 * SECOND;
 pub(super) const LATEST_ECHO: Micros = 5 * SECOND;
-/// How often the node is woken.
+/// The interval of the cluster protocol's timer tick.
 const BEAT: Micros = 500 * MILLISECOND;
 
 impl World {
@@ -90,7 +90,7 @@ impl World {
             self.disturb(from, to);
         }
         self.regroup();
-        // Every fault ends when the quiet time begins.
+        // Every network fault ends before the quiet period at the end of the run.
         let until = (self.now + lasts).min(self.plan.duration);
         self.at(until, Event::Heal(all));
     }
@@ -150,7 +150,7 @@ impl World {
     }
 
     fn random_below(&self, bound: Micros) -> Micros {
-        // This does not affect the checks, so it need not be random.
+        // This value does not affect the simulation's checks, so it need not be truly random.
         (self.now * 7919 + 104_729) % bound
     }
 
@@ -177,13 +177,13 @@ impl World {
         self.listed[slot] = self.plan.static_list;
     }
 
-    /// A process crashes. If all others notice at once, its names pass to new coordinators without a moment in which
-    /// two of them may send the same bind to the directory.
+    /// A process crashes. If all others notice at once, new members take over the coordination of its names, and at no
+    /// moment may two of them send the same bind to the directory.
     fn kill(&mut self, slot: usize, silent: bool) {
         let Some(run) = self.run_of(slot) else { return };
         let mut others = (0..SLOTS).filter(|&other| other != slot && self.processes[other].is_some());
-        // Under `Lease`, a bind skips one unresponsive coordinator. If the next is unresponsive too, each member tries
-        // the password.
+        // With `coordination: Lease`, a bind skips one unresponsive coordinating member. If the next is unresponsive
+        // too, each member forwards the password itself.
         let is_second_silent =
             silent && self.plan.coordination == Coordination::Lease && self.ghosts().next().is_some();
         let is_seen = !is_second_silent && others.all(|other| self.in_touch(slot, other));
@@ -353,7 +353,8 @@ impl World {
             self.disturb(from.slot, to.slot);
         } else {
             self.views_changed = self.now;
-            // Losing the connection to a crashed process does not trigger anti-entropy with its successor.
+            // Losing the connection to a crashed process does not trigger a comparison of caches (anti-entropy) with
+            // its successor.
             self.hold_up(from.slot, to.slot, self.now);
         }
         self.network.forget_closed(id);
@@ -460,7 +461,7 @@ impl World {
         self.after(wait, Event::Process { slot, run, input });
     }
 
-    /// Whether an injected fault drops this message.
+    /// Whether an injected bug drops this message.
     fn lost(&self, message: &Message) -> bool {
         match self.fault {
             Some(Fault::ConclusionsAreLost) => matches!(message, Message::Concluded { .. }),
@@ -469,7 +470,7 @@ impl World {
         }
     }
 
-    /// Encodes and decodes a message, in some seeds.
+    /// Encodes and decodes a message, if the scenario of this seed asks for that.
     fn through_octets(&mut self, message: Message) -> Result<Message, String> {
         if !self.plan.octets {
             return Ok(message);
@@ -502,7 +503,7 @@ impl World {
         self.node(slot, NodeEvent::Drained { link: id })
     }
 
-    /// Sends a parcel from one end of a connection, unless that is stalled.
+    /// Sends data from one end of a connection, unless the connection is stalled.
     fn dispatch(&mut self, id: LinkId, end: usize, parcel: Parcel, wait: Micros) {
         if let Some(parcel) = self.network.stall(id, end, parcel) {
             let input = match parcel {
@@ -535,7 +536,8 @@ impl World {
             .filter(|&other| other != slot && self.processes[other].as_ref().is_some_and(|other| other.joined))
             .collect();
         let runs: Vec<u32> = others.iter().filter_map(|&other| self.run_of(other)).collect();
-        // A member that has ended since, or that is not yet ready itself, may have lacked what all the others know.
+        // The joining process may have copied its cache from a member that has since ended or is not yet ready. That
+        // member may have lacked what all the others know.
         let has_copied_from_them = copied_from.iter().all(|source| runs.contains(source));
         if complete && has_copied_from_them && !others.is_empty() && self.told_all(&others, started) {
             self.model.knows_what_all_know(run, &runs, started, self.now);
@@ -544,7 +546,7 @@ impl World {
     }
 }
 
-/// Applies a built-in fault to a message at its receiver.
+/// Applies an injected bug to a message at its receiver.
 pub(super) fn spoil(fault: Option<Fault>, message: &mut Message) {
     let Message::Facts { facts, .. } = message else { return };
     match fault {

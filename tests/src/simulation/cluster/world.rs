@@ -22,7 +22,7 @@ use super::process::{Moment, Process};
 use super::state_files::File;
 use super::{Deployment, Fault, Report};
 
-/// Something that will happen.
+/// A scheduled event of the simulation.
 #[derive(Debug)]
 pub(super) enum Event {
     Process {
@@ -53,7 +53,7 @@ pub(super) enum Event {
         action: Action,
     },
     Trouble(Trouble),
-    /// Traffic flows again between these pairs of slots.
+    /// Traffic flows again between these pairs of members.
     Heal(Vec<(usize, usize)>),
     Start {
         slot: usize,
@@ -63,14 +63,14 @@ pub(super) enum Event {
         from: End,
         to: End,
     },
-    /// The gossip of one run must have reached the other by now.
+    /// The gossip of one process must have reached the other by now.
     Told {
         fact: FactId,
         from: End,
         to: End,
         since: Micros,
     },
-    /// Anti-entropy between two runs has had the time to finish since their last fault.
+    /// Two processes have had time to finish comparing their caches (anti-entropy) since their last network fault.
     Repaired {
         one: End,
         other: End,
@@ -114,10 +114,11 @@ const HISTORY: usize = 40;
 pub(super) const WALL: Micros = 30_000_000 * SECOND;
 /// For this long after the last fault, members may disagree about which member coordinates a name.
 const VIEWS_SETTLE: Micros = 3 * SECOND;
-/// The interval of anti-entropy. In each round a member picks one peer at random, so no number of rounds is certain to
-/// reach them all.
+/// The interval at which members compare their caches (anti-entropy). In each round a member picks one peer at random,
+/// so no number of rounds is certain to reach them all.
 const ROUND: Micros = 10 * SECOND;
-/// How many rounds after the plan's quiet time the members may need to converge.
+/// How many extra rounds of cache comparison the members may need to converge, after the quiet period at the end of the
+/// run.
 const MORE_ROUNDS: usize = 3;
 
 pub(super) struct World {
@@ -132,20 +133,22 @@ pub(super) struct World {
     pub(super) processes: [Option<Process>; SLOTS],
     pub(super) files: [Option<File>; SLOTS],
     pub(super) next_run: Run,
-    /// The slots that discovery returns.
+    /// Which members discovery returns.
     pub(super) listed: [bool; SLOTS],
     pub(super) stage: u8,
     pub(super) directory: Directory,
     pub(super) model: Model,
-    /// Set if there is only one process.
+    /// The reference model that predicts every answer exactly. Set if there is only one process.
     pub(super) exact_model: Option<ExactModel>,
-    /// Whether the first slot has dialled the second, and both ends know that the connection is up.
+    /// Whether the member at the first index has connected to the one at the second, and both ends know that the
+    /// connection is up.
     pub(super) linked: [[bool; SLOTS]; SLOTS],
-    /// When the gossip between two slots was last disturbed.
+    /// When the gossip between two members was last disturbed.
     disturbed: [[Micros; SLOTS]; SLOTS],
-    /// When a fault last triggered anti-entropy between two slots. A pause that breaks no link does not.
+    /// When a fault last triggered a comparison of caches (anti-entropy) between two members. A pause that breaks no
+    /// connection triggers none.
     will_compare: [[Option<Micros>; SLOTS]; SLOTS],
-    /// The connection on which each slot has begun its latest anti-entropy comparison.
+    /// The connection on which each member has begun its latest comparison of caches (anti-entropy).
     pub(super) last_compared: [Option<LinkId>; SLOTS],
     /// The time of the last event after which members may disagree about the membership for a while.
     pub(super) views_changed: Micros,
@@ -183,8 +186,8 @@ impl World {
         let nothing_is_dropped = plan.faults.overflow == 0.0;
         let unordered = plan.save_interval.map(|_| 5 * SECOND + 2 * plan.slowest());
         let tolerance = Tolerance { apart: plan.slowest(), max_clock_skew, nothing_is_dropped, unordered };
-        // The faults built into a cluster are meant to test the cluster's model. The exact model would often catch them
-        // first, so it is left out.
+        // Bugs that are injected into a cluster are meant to test the checks in `model`. `exact_model` would often
+        // catch them first, so it is left out.
         let is_exact = plan.has_one_process() && !(plan.is_clustered && fault.is_some());
         let asked_for = super::super::events_asked_for();
         let mut world = Self {
@@ -373,7 +376,7 @@ impl World {
         self.queue.push(Due { at, number: self.numbers, event });
     }
 
-    /// Delivers an input to the current process of a slot after a delay.
+    /// Delivers an input to the current process of a member after a delay.
     pub(super) fn later(&mut self, slot: usize, wait: Micros, input: Input) {
         if let Some(run) = self.run_of(slot) {
             self.after(wait, Event::Process { slot, run, input });
@@ -418,16 +421,17 @@ impl World {
         Tick(3_600_000 + self.now / MILLISECOND)
     }
 
-    /// Whether the processes of two slots have joined, do not hang, and reach each other in both directions.
+    /// Whether the processes of two members have joined the cluster, do not hang, and reach each other in both
+    /// directions.
     pub(super) fn in_touch(&self, one: usize, other: usize) -> bool {
         let well = |slot: usize| self.processes[slot].as_ref().is_some_and(|process| process.joined && !process.hung);
         let hears = |from: usize, to: usize| self.linked[from][to] && self.network.flows(from, to);
         well(one) && well(other) && hears(one, other) && hears(other, one)
     }
 
-    /// Whether a process may be waiting for an answer that does not come. It runs one anti-entropy comparison at a
-    /// time, so the repair of another loss begins only when it has given that connection up. The manual allows an
-    /// attempt at "a member of a cluster that is late".
+    /// Whether a process may be stuck comparing its cache with a member that does not answer. It runs one comparison at
+    /// a time, so it repairs other lost gossip only after it has given that connection up. The manual allows an extra
+    /// forwarded bind at "a member of a cluster that is late".
     fn compares_with_silent_member(&self, End { slot, run }: End) -> bool {
         let far_end = |id| Some(self.network.links.get(&id)?.ends[1 - self.network.end_of(id, run)?]);
         self.last_compared[slot].and_then(far_end).is_some_and(|far| {
@@ -436,7 +440,8 @@ impl World {
         })
     }
 
-    /// Notes that gossip between two slots may have been lost, until anti-entropy has had the time to repair it.
+    /// Notes that gossip between two members may have been lost, until a comparison of their caches (anti-entropy) has
+    /// had time to repair it.
     pub(super) fn disturb(&mut self, one: usize, other: usize) {
         self.disturb_until(one, other, self.now);
     }
@@ -454,7 +459,8 @@ impl World {
     }
 
     pub(super) fn hold_up(&mut self, one: usize, other: usize, until: Micros) {
-        // After a partition, TCP takes up to 200 ms to deliver again. A full queue meanwhile does not end that wait.
+        // After a partition, TCP takes up to 200 ms to deliver again. A send queue that overflows meanwhile must not
+        // shorten that period.
         let until = until.max(self.disturbed[one][other]);
         self.disturbed[one][other] = until;
         self.disturbed[other][one] = until;
@@ -464,7 +470,8 @@ impl World {
         }
     }
 
-    /// Whether these slots had converged by the time `before`, and have had no fault since.
+    /// Whether the caches of these members had converged by the time `before`, and the members have had no network
+    /// fault since.
     pub(super) fn told_all(&self, slots: &[usize], before: Micros) -> bool {
         let wait = super::model::REPAIR + 10 * self.plan.slowest();
         let well = |one: usize, other: usize| {
@@ -473,8 +480,8 @@ impl World {
         slots.iter().all(|&one| slots.iter().all(|&other| well(one, other)))
     }
 
-    /// Disturbs the links between a slot and all others. Members may also disagree about which member coordinates a
-    /// name.
+    /// Notes that gossip between one member and all others may have been lost. Members may also disagree about which
+    /// member coordinates a name.
     pub(super) fn disturb_all(&mut self, slot: usize) {
         self.regroup();
         (0..SLOTS).filter(|&other| other != slot).for_each(|other| self.disturb(slot, other));
@@ -486,10 +493,10 @@ impl World {
         self.regrouped = self.now;
     }
 
-    /// Notes that a run has learned a fact, which its connected peers must know soon.
+    /// Notes that a process has a new cache update, which its connected peers must receive by gossip soon.
     pub(super) fn tell(&mut self, slot: usize, fact: FactId) {
         let Some(from) = self.end_of(slot) else { return };
-        // A fact takes two hops to arrive, and the clocks differ by at most one hop.
+        // Gossip takes two network hops to arrive, and the clocks differ by at most the time of one hop.
         let wait = 2 * self.plan.slowest();
         for other in (0..SLOTS).filter(|&other| other != slot) {
             if let Some(to) = self.end_of(other).filter(|_| self.in_touch(slot, other)) {
@@ -498,7 +505,7 @@ impl World {
         }
     }
 
-    /// Returns the runs that have crashed while some process still has a connection to them open.
+    /// Returns the crashed processes to which some other process still has an open connection.
     pub(super) fn ghosts(&self) -> impl Iterator<Item = Run> {
         let sides = self.network.links.values().flat_map(|link| [(link, 0), (link, 1)]);
         sides.filter_map(|(link, side)| {
@@ -507,12 +514,12 @@ impl World {
         })
     }
 
-    /// Returns since when these two processes have been in a group in which all members see each other and get their
-    /// leases from the same coordinator. `None` if they are not.
+    /// Returns since when these two processes have been among members that all see each other and ask the same
+    /// coordinating member for permission to forward a bind. `None` if they are not.
     pub(super) fn together(&self, one: usize, other: Run) -> Option<Micros> {
-        // The names of an unresponsive member move to another coordinator only when that member is given up, and a bind
-        // may then have no time left to ask the new one. The manual allows an attempt where "the name moves to
-        // another".
+        // Another member takes over the coordination of an unresponsive member's names only once that member is given
+        // up. A bind may then have no time left to ask the new one. The manual allows an extra forwarded bind where
+        // "the name moves to another".
         let since = (self.regrouped + VIEWS_SETTLE).max(self.silence_noticed) + 10 * self.plan.slowest();
         let asks =
             self.plan.coordination != super::plan::Coordination::Local && self.plan.coordinators_answer_in_time();
@@ -523,8 +530,8 @@ impl World {
             (0..SLOTS).filter(|&to| to == slot || (self.processes[to].is_some() && linked(to))).collect()
         };
         let group = sees(one);
-        // During a key rotation, members may hash a name with different keys, and so pick different coordinators for
-        // it.
+        // During a key rotation, members may hash a name with different keys, and so pick different coordinating
+        // members for it.
         let hashes =
             |slot: usize| self.processes[slot].as_ref().map(|process| process.cache.hasher().name_key(b"probe"));
         let by = hashes(one);
@@ -628,9 +635,9 @@ impl World {
         text
     }
 
-    /// Checks that all nodes reject whatever one of them rejects. Failures that expire within a second are skipped. So
-    /// is a node that grants an extra attempt, because only nodes that have seen the directory reject all users do
-    /// that.
+    /// Checks that all nodes reject from their caches whatever one of them rejects. Failures that expire within a
+    /// second are skipped. A node that grants the password an extra attempt is skipped too, because only nodes that
+    /// have seen the directory reject all users do that.
     fn answer_the_same(&mut self, alive: &[usize]) -> Result<(), String> {
         let pairs: Vec<Pair> = self.model.pairs().collect();
         let now = alive.iter().map(|&slot| self.tick(slot)).max().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Counts the passwords that were checked, and compares the count with the guess limit in every time interval.
+//! Counts the passwords that an attacker was able to test, and compares the count with the guess limit in every time
+//! interval.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -9,10 +10,11 @@ use bindproxy_core::time::Tick;
 
 use super::Terms;
 
-/// Intervals with more checks than this are not examined. It is several times the default guess limit.
+/// Time intervals with more tested passwords than this are not examined. It is several times the default guess limit.
 const MAX_CHECKS: usize = 400;
 
-/// What shows that a wrong password was checked.
+/// The evidence that an attacker was able to test a wrong password, meaning that it would have logged in had it been
+/// correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Proof {
     /// The directory has checked the password.
@@ -43,11 +45,11 @@ pub struct Tally<Password> {
     /// The time for which the members cannot reach each other, so that each counts independently.
     parted: Range<Tick>,
     passwords: HashSet<Password>,
-    /// The checked passwords, ordered by the time at which they were sent.
+    /// The passwords that an attacker was able to test, ordered by the time at which they were sent.
     checks: Vec<(Tick, Proof)>,
     cleared: Times,
     freed: Times,
-    /// A prevented lock can have begun only at one of these times.
+    /// The times of rejected binds. Only at one of them can the account have become locked without the proxy.
     failures: Times,
 }
 
@@ -64,33 +66,33 @@ impl<Password: Eq + Hash> Tally<Password> {
         }
     }
 
-    /// Notes a login, or anything else that clears the directory's counter. All members know of it at `known`.
+    /// Notes a login, or anything else that clears the directory's failure count. All members know of it at `known`.
     pub fn counter_cleared(&mut self, known: Tick) {
         self.cleared.add(known);
     }
 
-    /// Notes a flush or a change. All members know of it at `known`.
+    /// Notes a flush or a password change, which unblocks sources. All members know of it at `known`.
     pub fn freed(&mut self, known: Tick) {
         self.freed.add(known);
     }
 
-    /// Notes a rejection that may have started a lockout or a prevented lockout.
+    /// Notes a rejection that may have locked the account, or would have done so without the proxy.
     pub fn failed(&mut self, at: Tick) {
         self.failures.add(at);
     }
 
-    /// Returns true if a source that was blocked during this interval may be unblocked by its end. The success of its
-    /// last password then proves nothing about the earlier ones.
+    /// Returns true if a source that was blocked during this interval may be unblocked by its end. If the source's last
+    /// password then logs in, that does not show that its earlier guesses could have.
     pub fn may_have_been_freed(&self, during: &Range<Tick>) -> bool {
         self.was_freed_since(during.start) || self.lock_ends(during) > 0
     }
 
-    /// Returns true if a member may have learned of a flush or a change since this time.
+    /// Returns true if a member may have learned of a flush or a password change since this time.
     pub fn was_freed_since(&self, since: Tick) -> bool {
         !self.freed.since(since).is_empty()
     }
 
-    /// Counts a password that was sent at `at`, and returns whether it is a new one.
+    /// Counts a password that an attacker tested at `at`, and returns whether it is a new one.
     ///
     /// # Errors
     /// The error says by how much the guess limit is exceeded.

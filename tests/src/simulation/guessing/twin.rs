@@ -1,8 +1,8 @@
 //! Models a "twin" directory that receives the same incorrect passwords without the proxy. It determines which sources
 //! may be blocked.
 //!
-//! The twin's counter starts over a window after the last failure, as at Active Directory. It goes on counting while the
-//! account is locked, and a login clears the counter but ends no lock.
+//! The failure count of the modeled directory starts over one observation window after the last failure, as in Active
+//! Directory. It goes on counting while the account is locked. A login clears the count, but does not end a lockout.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -15,7 +15,7 @@ use super::Terms;
 #[derive(Debug)]
 pub struct Twin<Source, Password> {
     terms: Terms,
-    /// The latest failures in a row, up to the threshold.
+    /// The latest consecutive failures, up to the lockout threshold.
     failures: VecDeque<Tick>,
     /// The events that cleared the failure count, by server.
     cleared: Vec<Vec<Range<Tick>>>,
@@ -24,7 +24,7 @@ pub struct Twin<Source, Password> {
     /// The last failure that would have locked the account.
     locked: Option<Tick>,
     last_right_throttled: Option<Password>,
-    /// The latest different passwords of each source that have not logged in.
+    /// For each source, its latest distinct passwords that have not logged in.
     refused: BTreeMap<Source, VecDeque<(Password, Tick)>>,
 }
 
@@ -52,9 +52,9 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         self.lock_at_threshold(during);
     }
 
-    /// Notes that the correct password is throttled. That is not a failure, but the manual lets a prevented lockout run
-    /// "from the password that exceeds the threshold, which may be Alice's own". Only the user's first attempt can be
-    /// that password.
+    /// Notes that soft lockout throttles the correct password. That is not a failure, but the manual counts a prevented
+    /// lockout (one that would have happened without the proxy) "from the password that exceeds the threshold, which
+    /// may be Alice's own". Only the user's first attempt can be that password.
     pub fn throttled_right(&mut self, password: &Password, at: Tick) {
         if self.last_right_throttled.as_ref() != Some(password) {
             self.last_right_throttled = Some(password.clone());
@@ -98,7 +98,7 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         self.flushes.push(during);
     }
 
-    /// Notes a change of the password, which a member sees only by a read.
+    /// Notes a password change, which a member sees only by reading the account.
     pub fn changed(&mut self, during: Range<Tick>) {
         self.changes.push(during);
     }
@@ -109,7 +109,8 @@ impl<Source: Ord, Password: Clone + PartialEq> Twin<Source, Password> {
         self.may_block_since(last_known(&self.flushes, began).max(last_known(&self.changes, began)), source, began)
     }
 
-    /// Returns whether a source may be blocked at a member that has not made a read that would show a password change.
+    /// Returns whether a source may be blocked at a member that has not read the account, and so cannot have seen a
+    /// password change.
     pub fn may_block_unread(&self, source: &Source, began: Tick) -> bool {
         self.may_block_since(last_known(&self.flushes, began), source, began)
     }

@@ -1,4 +1,4 @@
-//! One member: the product's search cache and node, with a virtual clock.
+//! One simulated cluster member: the real search cache and cluster protocol, with a virtual clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,7 +22,7 @@ use serde_json::json;
 pub(super) const AREAS: [&str; 2] = ["ou=groups,dc=org", "ou=people,dc=org"];
 pub(super) const TTL_MS: u64 = 1_000;
 
-/// The number of writes to each area.
+/// The version of each directory subtree, which is the number of writes to it.
 pub(super) type Versions = [usize; AREAS.len()];
 
 #[derive(Clone, Default)]
@@ -50,9 +50,9 @@ pub(super) struct Member {
     pub(super) node: Node,
     pub(super) binds: BindCache<Waiter<()>>,
     pub(super) outside: Outside,
-    /// The versions that writes through this member have produced.
+    /// The subtree versions that writes through this member have produced.
     pub(super) written: Versions,
-    /// This member must not answer with versions older than these.
+    /// This member must not answer a search with subtree versions older than these.
     pub(super) promised: Versions,
 }
 

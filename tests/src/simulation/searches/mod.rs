@@ -1,8 +1,9 @@
-//! Writes that race searches at other members, with late answers, late copies, cut connections and reloads.
+//! Simulates the search cache in a cluster: writes race with searches at other members, amid late answers, late copies
+//! of cached results, cut connections and reloads.
 //!
-//! Every answer from the cache is checked. It must have been read with the same identity, must show every write whose
-//! barrier the member has passed, and must have been current less than a TTL ago. The cache, the node and the frames
-//! are the product's; the sessions are simulated.
+//! Every answer from the search cache is checked. It must have been read with the same identity, must reflect every
+//! write that the member has acknowledged, and must have been current less than a TTL ago. The cache, the cluster
+//! protocol and its frames are the real ones; the sessions are simulated.
 
 mod member;
 mod world;
@@ -26,7 +27,7 @@ use crate::request::{self, Scope};
 const IDENTITIES: [Identity<'static>; 2] = [Identity::Anonymous, Identity::Bound(b"cn=mail")];
 const CLOCKS_APART_MS: u64 = 10;
 
-/// A fault that is built in on purpose, and that the simulation must find.
+/// A bug that is injected on purpose, and that the simulation must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     WritesAreNotTold,

@@ -20,7 +20,7 @@ type Action = Box<dyn FnOnce(&mut World)>;
 struct Link {
     /// The member that dialled, and the one that accepted.
     ends: [usize; 2],
-    /// Messages keep their order.
+    /// When the last message on this connection arrives. Later messages must not overtake it.
     last_arrival: u64,
 }
 
@@ -29,14 +29,15 @@ pub(super) struct World {
     pub(super) random: ChaCha8Rng,
     pub(super) fault: Option<Fault>,
     pub(super) members: Vec<Member>,
-    /// The directory: for each area, the times at which it was written.
+    /// The directory: for each subtree, the times at which it was written.
     pub(super) writes: [Vec<u64>; 2],
     pub(super) report: Report,
     pub(super) violation: Option<String>,
     agenda: BTreeMap<(u64, u64), Action>,
-    /// By [`LinkId`]; `None` once it is cut.
+    /// The connections between members, indexed by [`LinkId`]. A connection is `None` once it is cut.
     links: Vec<Option<Link>>,
-    /// The versions that a member guarantees once it has passed each barrier, by barrier number.
+    /// For each request to acknowledge writes (a barrier), by number: the subtree versions that a member must serve
+    /// once it has acknowledged it.
     barriers: Vec<Versions>,
 }
 
@@ -88,7 +89,8 @@ impl World {
         untold.into_iter().for_each(|update| self.handle(member, NodeEvent::Searches(update)));
     }
 
-    /// Sends the barrier that a session waits for before it passes on the answer to a write.
+    /// Asks the other members to acknowledge this member's writes so far. A session waits for that before it passes on
+    /// the answer to a write.
     pub(super) fn barrier(&mut self, member: usize) {
         self.publish(member);
         let written = self.members[member].written;
@@ -133,7 +135,7 @@ impl World {
                 NodeEffect::Send { message: Message::Searches { update: SearchUpdate::Changed(_), .. }, .. }
                     if loses_changes => {}
                 NodeEffect::Send { repairable: true, .. } if self.random.random_ratio(1, 10) => {}
-                // There are no failed binds to compare.
+                // Ignore requests to compare negative caches, because this simulation has no failed binds.
                 NodeEffect::Send { message: Message::Compare { .. }, .. } => {}
                 NodeEffect::Send { links, message, .. } => {
                     links.into_iter().for_each(|link| self.send(number, link, &message))

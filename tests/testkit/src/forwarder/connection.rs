@@ -71,7 +71,8 @@ impl Connection {
             forgotten = until_idle(route.idle_timeout, &activity) => End::Forget(forgotten),
         };
 
-        // `server` stays open until this returns, so the server does not learn that its connection was forgotten.
+        // `server` stays open until this function returns, so the server does not notice that the simulated firewall
+        // has dropped its idle connection.
         match end {
             End::Close => Ok(()),
             End::Reset => client.set_zero_linger(),
@@ -129,7 +130,7 @@ async fn copy(mut source: Source<'_>, mut to: WriteHalf<'_>, delay: Duration) ->
     tokio::try_join!(read, write).map(drop)
 }
 
-/// What one side sends, after the [`State`] has had its effect on it.
+/// The bytes that one side of a connection sends, after the forwarder's [`State`] has dropped or delayed them.
 struct Source<'a> {
     socket: ReadHalf<'a>,
     side: Side,
@@ -165,7 +166,7 @@ impl Source<'_> {
 /// Counts the round trips of one connection against the current limit.
 struct RoundTrips {
     limit: watch::Receiver<RoundTripLimit>,
-    /// The generation of the limit that `used` belongs to.
+    /// Identifies the round trip limit against which `used` was counted.
     generation: u64,
     used: u32,
 }

@@ -50,7 +50,8 @@ pub enum State {
     Diverted(SocketAddr),
 }
 
-/// What happens to the client's next packet on a connection that the forwarder has forgotten.
+/// What happens to the client's next packet after the forwarder, like a firewall, has silently dropped its idle
+/// connection.
 #[derive(Clone, Copy, Debug)]
 pub enum Forgotten {
     Dropped,
@@ -84,7 +85,7 @@ struct RoundTripLimit {
 #[derive(Debug)]
 struct Shared {
     route: Mutex<Route>,
-    /// The state for which the port has been opened or closed.
+    /// The last forwarder state that has taken effect on the listening port.
     applied_state: Mutex<State>,
     limit: watch::Sender<RoundTripLimit>,
     ports_to_cut: broadcast::Sender<u16>,
@@ -204,7 +205,8 @@ async fn accept(address: SocketAddr, listener: TcpListener, mut state: watch::Re
         let current = *state.borrow_and_update();
         if matches!(current, State::Refused | State::Full) {
             if let Some(listener) = listener.take() {
-                // Closing is not enough: a child process that another test starts has a copy of the socket for a moment.
+                // Shut the listener down. Closing it is not enough, because a child process that another test starts
+                // has a copy of the socket for a moment.
                 SockRef::from(&listener).shutdown(Shutdown::Both).expect("stop listening");
             }
         } else if listener.is_none() {

@@ -1,5 +1,6 @@
-//! The first screen of the dashboard shows true figures, with the scrape configuration of the guide for hosts and
-//! with the operator's. The truth is what the test sent, and what slapd has logged and locked.
+//! Tests that the first screen of the Grafana dashboard shows correct values, with the scrape configuration from the
+//! guide for hosts and with the operator's. The expected values come from what the test sent, and from what slapd has
+//! logged and locked.
 
 mod viewer;
 
@@ -24,7 +25,7 @@ const SPRAYED: &str = "Winter2026!";
 /// The manual guarantees that an address is blocked after this many guesses, with a lockout threshold of five.
 const GUESSES_UNTIL_BLOCK: usize = 26;
 
-/// Every user has a twin account, which gets the same binds without the proxy.
+/// Every user has a second account for comparison, which gets the same binds without the proxy.
 struct Site {
     slapd: Slapd,
     front: Endpoint,
@@ -160,7 +161,8 @@ fn the_first_screen_shows_the_effects_of_an_old_password_an_attack_and_a_locked_
     site.slapd.stop();
     proxy.wait_for_gauge("bindproxy_upstream_up", &[], 0.0);
     assert_eq!(connected.try_bind(&Slapd::dn("alice"), "right"), None);
-    // The proxy notices only at its next policy discovery that it cannot read the policy any more.
+    // The proxy notices that it can no longer read the lockout policy only at its next periodic attempt, so this panel
+    // is not checked.
     truth.remove("Safe from an old password");
     truth.extend([("Directory servers down", shown(1, "red")), ("Binds with an error", shown(1, "orange"))]);
     assert_shown(&truth);

@@ -52,7 +52,7 @@ impl Viewer {
         wait::until_true("the first scrape", PATIENCE, || !self.prometheus.query("bindproxy_build_info").is_empty());
     }
 
-    /// Waits until the first screen shows `truth`, and returns the whole screen.
+    /// Waits until the dashboard's first screen shows the expected values in `truth`, and returns the whole screen.
     pub(super) fn wait_until_shown(&self, truth: &BTreeMap<&str, Shown>) -> BTreeMap<String, Shown> {
         let (dashboard, waiting) = (Dashboard::read(), Stopwatch::start());
         let mut time = 0.0;
@@ -117,7 +117,7 @@ impl Viewer {
     }
 }
 
-/// Applies the value mappings and the thresholds of a panel's `field` to its figure.
+/// Applies the value mappings and the thresholds of a panel's `field` to its value.
 fn stat(field: &Value, figure: Option<f64>) -> Shown {
     let text = |value: &Value| value.as_str().unwrap_or("text").to_owned();
     let Some(figure) = figure else {

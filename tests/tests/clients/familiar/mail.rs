@@ -1,4 +1,4 @@
-//! Logins at Dovecot 2.3 and Postfix.
+//! Tests that users can log in to Dovecot 2.3 and Postfix from familiar (previously used) addresses during an attack.
 
 use std::thread;
 
@@ -11,9 +11,9 @@ use super::site::{HOTEL, LAPTOP, ODD_NAMES, PHONE, Site, USER, correct, example}
 use crate::attempt::Attempt;
 
 #[test]
-fn familiar_addresses_keep_working_during_1000_guesses() {
+fn previously_used_addresses_can_still_log_in_during_1000_guesses() {
     let site = Site::start();
-    // The example must disable this cache.
+    // Enable Dovecot's authentication cache here, to check that the example configuration disables it.
     let server = MailServer::start(&site, "auth_cache_size = 1M");
     let postfix = server.start_postfix();
     let log_in = || {
@@ -31,7 +31,7 @@ fn familiar_addresses_keep_working_during_1000_guesses() {
 }
 
 #[test]
-fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
+fn a_login_from_a_familiar_address_fails_with_a_wrong_password_a_deleted_account_or_no_proxy() {
     let mut site = Site::start();
     let server = MailServer::start(&site, "");
     let postfix = server.start_postfix();
@@ -62,7 +62,7 @@ fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_
 }
 
 #[test]
-fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
+fn a_familiar_address_does_not_admit_a_user_whom_the_configured_ldap_filter_excludes() {
     let site = Site::start();
     let server = MailServer::start_restricted(&site, "", "(!(title=no mail))");
     assert_eq!(server.imap(&correct(PHONE)), Accepted);
@@ -84,7 +84,7 @@ fn an_address_becomes_familiar_however_the_directory_and_the_client_spell_the_na
 }
 
 #[test]
-fn the_sql_of_the_file_for_dovecot_2_4_contains_only_a_hash_of_the_username() {
+fn the_example_sql_query_for_dovecot_2_4_contains_the_username_only_as_a_hash() {
     let file = example("dovecot-2.4/95-familiar.conf");
     let (_, query) = file.split_once("sql_query = ").expect("a query");
     let variables = query.lines().take(3).flat_map(|line| line.split("%{").skip(1));
@@ -93,7 +93,7 @@ fn the_sql_of_the_file_for_dovecot_2_4_contains_only_a_hash_of_the_username() {
 }
 
 #[test]
-fn an_address_expires_30_days_after_its_last_login() {
+fn a_familiar_address_expires_30_days_after_its_last_login() {
     let site = Site::start();
     let server = MailServer::start(&site, "");
     assert_eq!([PHONE, LAPTOP].map(|address| server.imap(&correct(address))), [Accepted; 2]);
@@ -109,9 +109,9 @@ fn an_address_expires_30_days_after_its_last_login() {
     assert_eq!([PHONE, LAPTOP].map(|address| server.imap(&correct(address))), [Accepted, Rejected]);
 }
 
-/// By default, Dovecot rejects most of these names itself.
+/// By default, Dovecot itself rejects most usernames with special characters.
 #[test]
-fn a_name_cannot_change_a_filter_or_a_path_even_if_dovecot_allows_every_character() {
+fn a_username_cannot_alter_an_ldap_filter_or_a_file_path_even_if_dovecot_allows_every_character() {
     let site = Site::start();
     let server = MailServer::start(&site, "auth_username_chars =");
     assert_eq!(server.imap(&correct(PHONE)), Accepted);
@@ -130,7 +130,7 @@ fn a_name_cannot_change_a_filter_or_a_path_even_if_dovecot_allows_every_characte
     assert_eq!(server.records().len(), 1 + names.len(), "each record is in the folder: {:?}", server.records());
     assert_eq!(server.imap(&correct(HOTEL)), Rejected, "another user has made the address familiar");
 
-    // The filters use this name as a placeholder.
+    // The example's LDAP filters use the username `~` as a placeholder.
     site.slapd().add_user("~", "other");
     site.directory.add_account("bob");
     assert_eq!(server.send(&[Attempt::new(HOTEL, "bob", "other")]), 0);

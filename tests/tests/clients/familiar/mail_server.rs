@@ -1,5 +1,5 @@
-//! Dovecot 2.3 with the files of the example, and clients for IMAP and SMTP. A client passes on the address of a device
-//! in the way that a trusted webmail server or proxy does.
+//! Dovecot 2.3 with the example files for familiar addresses, and clients for IMAP and SMTP. A client passes on the
+//! address of a device in the way that a trusted webmail server or proxy does.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -31,12 +31,13 @@ pub struct MailServer {
 }
 
 impl MailServer {
-    /// `settings` are the site's own, which Dovecot reads before those of the example.
+    /// Starts Dovecot. `settings` stand for an installation's existing settings, which Dovecot reads before those of
+    /// the example.
     pub fn start(site: &Site, settings: &str) -> Self {
         Self::start_restricted(site, settings, "")
     }
 
-    /// Adds `condition` to both filters.
+    /// Starts Dovecot with `condition` added to both LDAP filters of the example.
     pub fn start_restricted(site: &Site, settings: &str, condition: &str) -> Self {
         dovecot::require_packages();
         let scratch = Scratch::new("dovecot");
@@ -78,7 +79,7 @@ impl MailServer {
         self.dovecot.scratch.join("dovecot-familiar")
     }
 
-    /// Returns the sorted paths of the recorded addresses.
+    /// Returns the sorted paths of the files that record familiar client addresses.
     pub fn records(&self) -> Vec<String> {
         let found = process::run(Command::new("find").arg(self.folder()).args(["-type", "f", "-printf", "%P\n"]));
         let mut records: Vec<_> = found.lines().map(str::to_owned).collect();

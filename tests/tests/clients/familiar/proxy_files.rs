@@ -1,4 +1,4 @@
-//! The proxy's part of the example.
+//! Tests the proxy's configuration files in the example for familiar addresses.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::site::example;
 
 #[test]
-fn the_example_for_hosts_is_accepted_and_has_the_applications_of_the_bind_proxy() {
+fn the_example_config_for_hosts_loads_and_names_the_same_applications_as_the_kubernetes_example() {
     let files = Scratch::new("example");
     let authority = Authority::new(files.path());
     authority.server("server", &[]);

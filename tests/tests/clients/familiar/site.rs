@@ -1,4 +1,5 @@
-//! OpenLDAP behind two cluster members, which have the listeners and applications of the example.
+//! OpenLDAP behind two cluster members, which have the listeners and applications of the example for familiar
+//! addresses.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -70,9 +71,9 @@ fn guesses(numbers: Range<usize>) -> Vec<Attempt> {
 
 struct Listener {
     name: String,
-    /// The port in the example.
+    /// The listener's port in the example files.
     port: String,
-    /// The address at each member.
+    /// The listener's address at each cluster member.
     addresses: [SocketAddr; 2],
 }
 
@@ -133,8 +134,9 @@ impl Site {
         Endpoint::tcp(address).secured(Security::Ldaps, &self.slapd().authority().ca_file)
     }
 
-    /// Replaces each URL of the example by those of both members, joined by `separator`. New addresses prefer one member
-    /// and familiar addresses the other, so that the members must share what they know about the account.
+    /// Replaces each proxy URL in an example file by those of both members, joined by `separator`. Logins from new
+    /// client addresses prefer one member and those from familiar addresses the other, so that the members must share
+    /// what they know about the account.
     pub fn localize(&self, text: &str, separator: &str) -> String {
         let mut text = text.replace(AUTHORITY, &self.slapd().authority().ca_file.display().to_string());
         for Listener { name, port, addresses } in &self.listeners {
@@ -155,7 +157,8 @@ impl Site {
         }
     }
 
-    /// Blocks the new addresses of an application for [`USER`]. `send` returns how many attempts succeeded.
+    /// Sends guesses until soft lockout blocks an application's logins for [`USER`] from unfamiliar addresses. `send`
+    /// returns how many attempts succeeded.
     pub fn block(&self, send: impl Fn(&[Attempt]) -> usize) {
         assert_eq!(send(&guesses(0..GUESS_LIMIT)), 0);
         assert_eq!(send(&[correct(HOTEL)]), 0, "new addresses are not blocked");
@@ -164,8 +167,8 @@ impl Site {
     /// Sends 1,000 guesses, and lets the user log in meanwhile. `send` returns how many attempts succeeded, and
     /// `log_in` how many logins it made.
     ///
-    /// A throttled guess tests a password too, although the directory never sees it. The attacker therefore also sends
-    /// the correct password, which must fail once the limit is reached.
+    /// A guess that the proxy throttles still tests a password, although the directory never sees it. So the attacker
+    /// sends the correct password as well, which must fail once the guess limit is reached.
     pub fn withstands(&self, send: impl Fn(&[Attempt]) -> usize + Sync, log_in: impl Fn() -> usize) {
         let round = |attempts: Vec<Attempt>| {
             thread::scope(|scope| {
@@ -175,7 +178,8 @@ impl Site {
                 logins
             })
         };
-        // The user waits for the block. Each earlier login would reset the failure count, and so allow more guesses.
+        // The user logs in only once the attacker is blocked. Each earlier login would reset the failure count, and so
+        // allow more guesses.
         self.block(&send);
         let binds = self.slapd().binds(&self.dn);
         let mut logins = 0;

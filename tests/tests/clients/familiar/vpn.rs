@@ -14,7 +14,7 @@ use crate::freeradius::{FreeRadius, PROGRAMS};
 use crate::freeradius_file::ConfigFile;
 use crate::page::Page;
 
-/// The loader replaces `$LIB` by the directory of the architecture.
+/// The dynamic loader replaces `$LIB` with the library folder of the machine's architecture.
 const FAKE_TIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 
 struct Vpn(FreeRadius);
@@ -85,7 +85,7 @@ impl Clock {
 }
 
 #[test]
-fn familiar_addresses_keep_working_during_1000_guesses() {
+fn previously_used_addresses_can_still_log_in_during_1000_guesses() {
     let site = Site::start();
     let vpn = Vpn::start(&site, None);
     let log_in = || {
@@ -98,7 +98,7 @@ fn familiar_addresses_keep_working_during_1000_guesses() {
 }
 
 #[test]
-fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_proxy() {
+fn a_login_from_a_familiar_address_fails_with_a_wrong_password_a_deleted_account_or_no_proxy() {
     let mut site = Site::start();
     let vpn = Vpn::start(&site, None);
     let deleted = site.directory.add_account("bob");
@@ -119,7 +119,7 @@ fn a_login_from_a_familiar_address_still_needs_the_password_the_account_and_the_
 }
 
 #[test]
-fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
+fn a_familiar_address_does_not_admit_a_user_whom_the_configured_ldap_filter_excludes() {
     let site = Site::start();
     let vpn = Vpn::start_with(&site, None, |copy| {
         let filter = "ldap {\nuser {\nfilter = \"(&(uid=%{User-Name})(!(title=no VPN)))\"\n}\n}";
@@ -134,7 +134,7 @@ fn a_familiar_address_does_not_admit_a_user_whom_the_sites_filter_excludes() {
 }
 
 #[test]
-fn an_address_expires_30_days_after_its_last_login() {
+fn a_familiar_address_expires_30_days_after_its_last_login() {
     let site = Site::start();
     let clock = Clock(Scratch::new("clock"));
     clock.set_lead(0);

@@ -16,7 +16,7 @@ fn run(member: &Proxy, command: &str) -> String {
     process::run(Command::new(binary()).args([command, "--admin", &member.admin_url()]))
 }
 
-/// Returns the time in the heading of the shadow report, in seconds since 1970.
+/// Returns the time in the heading of the shadow mode report, in seconds since 1970.
 fn shadow_since(member: &Proxy) -> i64 {
     let report = run(member, "report");
     let since = report.strip_prefix("Shadow report, only since ").expect(&report).split(',').next().unwrap();
@@ -46,7 +46,7 @@ fn the_shadow_report_covers_only_the_time_in_shadow_mode() {
 }
 
 #[test]
-fn offenders_reports_that_the_devices_of_a_killed_member_are_missing() {
+fn the_offenders_command_reports_that_the_device_statistics_of_a_killed_member_are_missing() {
     let mut site = Site::start(2, "Enforce");
     let dn = site.slapd.add_user("alice", "right");
     (0..9).for_each(|_| assert_eq!(site.bind(1, &dn, "old"), INVALID_CREDENTIALS));
@@ -60,7 +60,7 @@ fn offenders_reports_that_the_devices_of_a_killed_member_are_missing() {
 }
 
 #[test]
-fn lockouts_are_a_lower_bound_after_phones_have_tried_on_both_sides_of_a_partition() {
+fn prevented_lockouts_are_reported_as_a_lower_bound_after_stale_binds_on_both_sides_of_a_partition() {
     let lab = Lab::start(&plan(3).section("lockoutPolicy", "maxFailures: 3, windowSeconds: 3600, lockoutSeconds: 0"));
     let users: Vec<_> = (0..30).map(|number| slapd().add_user(&format!("cut-off-{number}"), "right")).collect();
     users.iter().for_each(|dn| assert_eq!(login(lab.pod(0), dn, "right").0, 0));

@@ -1,4 +1,5 @@
-//! A member that was not connected to a leaving member must not mistake the statistics handover for a crash.
+//! A leaving member hands its statistics over to another member. A member that was not connected to it at that time
+//! must not mistake its departure for a crash.
 
 use std::thread::sleep;
 
@@ -37,14 +38,14 @@ fn after_a_missed_handover(user: &str) -> (Lab, i64) {
 }
 
 #[test]
-fn a_member_that_missed_a_handover_asks_the_recipient_and_reports_no_gap() {
+fn a_member_that_missed_a_statistics_handover_asks_the_recipient_and_reports_no_missing_data() {
     let (lab, began) = after_a_missed_handover("heir-stays");
     wait::until_true("a report without a gap", SOON, || is_as_early(counted_since(&report(&lab)), began));
     assert_eq!(report(&lab)["total"]["refused"], 4);
 }
 
 #[test]
-fn a_leaving_recipient_of_a_handover_informs_the_member_that_missed_it() {
+fn the_recipient_of_a_statistics_handover_tells_the_member_that_missed_it_before_leaving_too() {
     let (mut lab, began) = after_a_missed_handover("heir-leaves");
     assert!(lab.pod_mut(HEIR).stop().success());
     assert!(is_as_early(counted_since(&report(&lab)), began));

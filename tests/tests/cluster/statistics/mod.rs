@@ -16,8 +16,8 @@ use serde_json::json;
 use self::site::{INVALID_CREDENTIALS, PHONE, Site};
 use crate::fixture::SOON;
 
-/// Times are reported in whole seconds, and a time that was handed over is late by its transfer delay. After this wait,
-/// a later start time is distinguishable from an earlier one.
+/// Times are reported in whole seconds, and a start time that another member handed over is late by its transfer delay.
+/// After this wait, a later start time of the statistics is distinguishable from an earlier one.
 const A_WHILE: Duration = Duration::from_secs(4);
 
 fn is_as_early(since: i64, began: i64) -> bool {
@@ -25,7 +25,7 @@ fn is_as_early(since: i64, began: i64) -> bool {
 }
 
 #[test]
-fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
+fn the_shadow_mode_report_and_the_recorded_causes_of_lockouts_survive_a_rolling_update() {
     let mut site = Site::start(3, "Shadow");
     let began = site.counted_since();
     sleep(A_WHILE);
@@ -50,7 +50,7 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
         assert_eq!(explained["finding"], "lockedByOldPassword", "{explained}");
     }
 
-    // The search for locks runs once a minute, and a second after a start.
+    // The proxy searches the directory for locked accounts once a minute, and one second after it starts.
     wait::until_true("the events of the locks", SOON * 3, || site.events("account-locked").len() >= 30);
     site.roll();
     sleep(A_WHILE);
@@ -58,7 +58,7 @@ fn the_shadow_report_and_the_causes_of_locks_outlive_a_rollout() {
 }
 
 #[test]
-fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
+fn cluster_lockout_counts_and_device_statistics_survive_a_rolling_update_and_scaling_down() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
     let users = site.add_people("owner", 60);
@@ -100,7 +100,7 @@ fn cluster_lockout_counts_and_devices_survive_a_rollout_and_scaling_down() {
 }
 
 #[test]
-fn a_gap_from_a_crash_is_still_reported_after_the_next_rollout() {
+fn statistics_lost_in_a_crash_are_still_reported_as_missing_after_the_next_rolling_update() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
     assert!(site.explain("for-the-survey")["recordedForSeconds"].as_u64().unwrap() < 600);
@@ -118,7 +118,7 @@ fn a_gap_from_a_crash_is_still_reported_after_the_next_rollout() {
 }
 
 #[test]
-fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() {
+fn members_that_hang_or_die_during_a_statistics_handover_cause_no_extra_failed_bind_or_count() {
     const INVENTED: u64 = 2_000;
     let mut site = Site::start(3, "Enforce");
     let users = site.add_people("owner", 10);
@@ -135,7 +135,7 @@ fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() 
         let before = site.counted_since();
         let counted = site.failed_binds();
 
-        // The recipient of the handover is the member that receives the device data.
+        // Identify the member that takes over the statistics by the device data that it receives.
         let received = |member: &Proxy| member.metric("bindproxy_cluster_bytes_total", &[("direction", "in")]);
         let earlier = [0, 1].map(|at| received(&site.members[at]));
         site.members[2].terminate();
@@ -169,7 +169,7 @@ fn members_that_hang_or_die_during_a_handover_cause_no_extra_failure_or_count() 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn a_single_proxy_keeps_its_counts_in_a_state_file_that_an_earlier_release_reads() {
+fn a_single_proxy_keeps_its_statistics_in_a_state_file_that_an_earlier_release_can_read() {
     let mut site = Site::start(1, "Enforce");
     let began = site.counted_since();
     let users = site.add_people("owner", 2);

@@ -1,4 +1,5 @@
-//! Proxies on the loopback network, with `directory` and audit events, before a slapd that locks at five failures.
+//! Proxies on the loopback network, with account state tracking (`directory`) and audit events, in front of a slapd
+//! that locks accounts at five failures.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -23,7 +24,7 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// A site with one proxy has a state file instead of a cluster.
+    /// Starts `size` proxies. A single proxy gets a state file instead of a cluster.
     pub(super) fn start(size: usize, mode: &str) -> Self {
         let slapd = own_slapd();
         let policy = [
@@ -117,7 +118,7 @@ impl Site {
         reading::ask(&self.members[0], dn).1
     }
 
-    /// Returns the audit events of all runs whose action begins with this text.
+    /// Returns the audit events whose action begins with this text, including those from before restarts.
     pub(super) fn events(&self, action: &str) -> Vec<Value> {
         let files =
             (0..3).filter_map(|number| std::fs::read_to_string(self.files.join(&format!("audit-{number}"))).ok());

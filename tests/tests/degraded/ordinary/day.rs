@@ -1,4 +1,4 @@
-//! Simulates one day at one site.
+//! Simulates one "day" of a deployment: clients work with and without the proxy while routine disturbances occur.
 
 use std::collections::BTreeMap;
 use std::thread::{self, sleep};
@@ -22,7 +22,7 @@ const HABITS: [Habit; 6] = [Habit::Login, Habit::Login, Habit::Pool, Habit::Writ
 const BETWEEN_DISTURBANCES: Duration = Duration::from_secs(12);
 const VPN_ROUND_TRIP: Duration = Duration::from_millis(30);
 const SETTLING: Duration = Duration::from_secs(2);
-/// Three health checks.
+/// An idle period that is long enough for three health checks.
 const IDLE: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,8 @@ pub(super) struct Day {
     pub(super) has_tls: bool,
     pub(super) has_service_account: bool,
     pub(super) has_checks: bool,
-    /// Real programs make a look-up before each disturbance and at the end, and are idle in between.
+    /// Whether real client programs take part. They search before each disturbance and at the end, and are idle in
+    /// between.
     pub(super) has_programs: bool,
     pub(super) disturbances: Vec<Disturbance>,
 }
@@ -98,7 +99,7 @@ impl Day {
         };
         let second = match self.servers {
             Servers::One => None,
-            // Only the administrator can write to the standby, and stands in for replication.
+            // Only the administrator can write to the standby. The test uses those writes in place of replication.
             Servers::WithReadOnlyStandby => Some(Settings { is_replica: true, ..settings(false) }),
             Servers::TwoWritable => Some(settings(false)),
         };
@@ -154,7 +155,8 @@ impl Day {
             let returns =
                 rounds.iter().filter(|it| it.habit.writes() && it.proxied.had_failed && it.proxied.new_login.is_some());
             let returns: Vec<_> = returns.map(|it| it.proxied.logged_in).collect();
-            // A primary that is down cannot prove that it works, so the first return of a writer may come too early.
+            // A primary that is down cannot show that it works, so the first reconnect of a client whose write was
+            // rejected may come too early to show it.
             let until_proof = |start| {
                 let first = returns.iter().copied().filter(|at| *at > start).min()?;
                 let absences =

@@ -1,4 +1,4 @@
-//! The disturbances that can happen at a healthy site.
+//! The routine disturbances that can happen in a healthy deployment.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::site::Site;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Disturbance {
-    /// The first server pauses, and an application opens its pool meanwhile.
+    /// The first server pauses, and an application opens its connection pool meanwhile.
     Pause {
         seconds: u64,
     },
@@ -29,8 +29,9 @@ pub(super) enum Disturbance {
     RollingRestart,
     RestartOfProxy,
     Rush,
-    /// Slow report searches. Together with their twins, eight or more occupy all threads of the server. Beyond 15, a
-    /// login waits for 6 s or 12 s depending on its place in the queue, so twins cannot be compared.
+    /// Slow report searches, each sent both directly and through the proxy. Eight or more of these pairs occupy all
+    /// threads of the server. Beyond 15, a login waits for 6 s or 12 s depending on its place in the queue, so direct
+    /// and proxied logins cannot be compared.
     Reports {
         count: u64,
     },
@@ -79,7 +80,8 @@ impl Disturbance {
                     let silences =
                         if paused.len() < all { &mut events.lone_silences } else { &mut events.total_silences };
                     silences.push(began..clock.elapsed());
-                    // On a busy machine, the server needs a while for the connections that have waited.
+                    // On a busy machine, the server needs a while to serve the connections that have queued up, so wait
+                    // until it answers.
                     site.servers[0].endpoint().connect().who_am_i();
                     answers_again = Some(clock.elapsed());
                 });

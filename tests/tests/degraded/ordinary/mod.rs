@@ -1,5 +1,6 @@
-//! Ordinary days, drawn from a seed: real servers pause, restart and are busy, the proxy restarts, people change their passwords, and the same
-//! clients work directly and through the proxy. What succeeds directly must succeed through the proxy.
+//! Scenarios of routine disturbances ("ordinary days"), generated from a seed: real servers pause, restart and are
+//! busy, the proxy restarts, people change their passwords, and the same clients work directly and through the proxy.
+//! What succeeds directly must succeed through the proxy.
 //!
 //! `make ordinary` runs new seeds.
 
@@ -62,13 +63,14 @@ fn every_request_that_succeeds_directly_also_succeeds_through_the_proxy() {
     }
     println!("all rounds: {coverage}");
     assert_eq!(broken.into_inner(), 0, "days on which the proxy did harm");
-    // No day is run if slapd is missing, and that is allowed.
+    // If slapd is missing, no scenario runs and there are no results to check. That is allowed.
     if !tally.is_empty() {
         coverage.assert_enough(Run::of(asked("SEED"), asked("MINUTES")));
     }
 }
 
-/// A short pause of the only server, and two days on which writers can be left behind at a standby.
+/// The default seeds: one scenario with a short pause of the only server, and two in which writing clients can be left
+/// behind at a read-only standby.
 fn usual_seeds() -> [u64; 3] {
     let first = |servers, access, fits: fn(&Day) -> bool| {
         let is_it = |day: Day| {

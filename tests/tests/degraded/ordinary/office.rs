@@ -1,4 +1,4 @@
-//! The clients of one day.
+//! The clients of one simulated working day.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, sleep};
@@ -16,7 +16,7 @@ pub(super) struct Office {
     pub(super) clock: Stopwatch,
     is_closed: AtomicBool,
     rounds: Mutex<Vec<Round>>,
-    /// The writers whose last two writes through the proxy have failed.
+    /// The number of writing clients whose last two writes through the proxy have failed.
     stranded: AtomicU64,
 }
 
@@ -26,7 +26,7 @@ impl Office {
         Self { servers, proxy, clock: Stopwatch::start(), is_closed, rounds, stranded }
     }
 
-    /// Works until the office closes.
+    /// Runs a client with this usage pattern until the simulated day ends.
     pub(super) fn work(&self, habit: Habit) {
         let mut twins = Twins::new(habit, &self.servers, &self.proxy);
         while !self.is_closed.load(Ordering::Relaxed) {
@@ -39,7 +39,7 @@ impl Office {
         }
     }
 
-    /// Lets the given number of people each do one piece of work, one every `gap`, without waiting for each other.
+    /// Starts `count` clients, one every `gap`, that each do one login or request without waiting for each other.
     pub(super) fn visits(&self, habit: Habit, count: u64, gap: Duration, then: impl FnOnce()) {
         thread::scope(|scope| {
             for _ in 0..count {
@@ -54,7 +54,8 @@ impl Office {
         self.is_closed.store(true, Ordering::Relaxed);
     }
 
-    /// Returns all rounds, and the number of stranded writers.
+    /// Returns the direct and proxied results of all requests, and the number of writing clients whose last two writes
+    /// through the proxy have failed.
     pub(super) fn into_results(self) -> (Vec<Round>, u64) {
         (self.rounds.into_inner(), self.stranded.into_inner())
     }

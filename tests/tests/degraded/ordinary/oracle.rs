@@ -1,4 +1,4 @@
-//! Decides whether the proxy has done worse than the direct path, and which exception of the manual covers that.
+//! Decides whether a request went worse through the proxy than directly, and which exception in the manual allows that.
 
 use std::ops::Range;
 use std::thread::sleep;
@@ -17,9 +17,10 @@ const LONG_SILENCE: Duration = Duration::from_secs(10);
 /// A client of a silent primary goes to a standby after 4 s. This is half a second less, for clients that connected
 /// just before the pause.
 pub(super) const STANDBY_WAIT: Duration = Duration::from_millis(3_500);
-/// A refused writer that never pauses is disconnected after 5 s, at the next of the sweeps that come every second.
+/// A client whose writes are rejected and that never pauses is disconnected after 5 s, at the proxy's next check of its
+/// sessions. That check runs every second.
 const BUSY_WRITER_WAIT: Duration = Duration::from_secs(8);
-/// The port is open within this time after the only server has returned.
+/// The proxy reopens its port within this time after the only server has returned.
 const REOPENING: Duration = Duration::from_secs(1);
 
 /// What has happened to the servers. Times count from the start of the test's day.
@@ -27,7 +28,7 @@ const REOPENING: Duration = Duration::from_secs(1);
 pub(super) struct Events {
     /// From the moment at which a server is told to stop, until its connections have ended.
     pub(super) stops: Vec<Range<Duration>>,
-    /// The moments in which a port has opened or closed.
+    /// The periods in which a server's port has opened or closed.
     pub(super) starts: Vec<Range<Duration>>,
     /// The moments at which the only server has opened its port again.
     pub(super) returns: Vec<Duration>,
@@ -39,45 +40,48 @@ pub(super) struct Events {
     pub(super) primary_away: Vec<Range<Duration>>,
     /// From the moment at which the proxy is told to stop, until it is ready again.
     pub(super) proxy_away: Vec<Range<Duration>>,
-    /// If the primary hides more from the proxy than the standby does, it looks empty until a login succeeds there.
-    /// These are the times from each start of the proxy to the end of the first login that could prove it.
+    /// If the primary's access rules hide more from the proxy than the standby's do, the primary looks empty until a
+    /// login succeeds there. These are the periods from each start of the proxy to the end of the first login that
+    /// could show that the primary works.
     pub(super) unproven: Vec<Range<Duration>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     NoWorse,
-    /// One twin connected before a port opened or closed, and the other after, so they cannot be compared.
+    /// Of the direct and the proxied client, one connected before a port opened or closed, and the other after, so they
+    /// cannot be compared.
     TwinsApart,
     /// A request in progress is lost when its server stops.
     InProgressAtStop,
     /// A request in progress is lost when its server is silent for 10 s while another is healthy.
     InProgressInSilence,
-    /// A login fails if all servers pause for longer than `requestTimeoutSeconds`. Its twin was done just before the pause.
+    /// A login fails if all servers pause for longer than `requestTimeoutSeconds`. The matching direct login finished
+    /// just before the pause.
     TimedOutInPause,
     /// A single proxy takes no connections while it restarts.
     ProxyAway,
-    /// The port stays closed until a probe has found that the only server is back.
+    /// The proxy's port stays closed until a probe has found that the only server is back.
     PortStillClosed,
     /// A client that was sent to the read-only standby while the primary was down has its first write rejected. If it
     /// never pauses, its next writes are rejected too, until it is disconnected.
     FirstWriteAtStandby,
-    /// A write is rejected at the standby just after the proxy's start, while a primary that hides more than the
-    /// standby still looks empty.
+    /// A write is rejected at the standby just after the proxy's start, while a primary whose access rules hide more
+    /// than the standby's still looks empty.
     FirstWriteAfterStart,
     Harmed,
 }
 
-/// A primary that is back gets clients again after two checks, or after 30 s without health checks.
+/// A primary that is back gets clients again after two health checks, or after 30 s without health checks.
 pub(super) fn time_to_return(has_checks: bool) -> Duration {
     Duration::from_secs(if has_checks { 15 } else { 35 })
 }
 
 pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict {
     let Round { habit, began, direct, proxied } = *round;
-    // A slow new login counts as harm if the proxy closed a connection that stayed open on the direct path. It does not
-    // count if a request had failed on that connection: a writer whose write was rejected is disconnected immediately,
-    // and the server may have paused by the time it logs in again.
+    // A slow new login counts against the proxy if the proxy closed a connection that stayed open for the direct
+    // client. It does not count if a request had failed on that connection: a client whose write was rejected is
+    // disconnected immediately, and the server may have paused by the time it logs in again.
     let has_lost_login =
         !proxied.had_failed && direct.new_login.is_none() && proxied.new_login.is_some_and(|login| login > SLOW);
     let has_failed = proxied.result.is_err() && direct.result.is_ok() && direct.ended - began <= DIRECT_LIMIT;
@@ -95,7 +99,7 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         has_timed_out && direct.ended < silence.end && silence.contains(&proxied.ended)
     };
     if matches!(proxied.result, Err(Fault::Code(BUSY | UNAVAILABLE))) {
-        // No server of these sites sends such a result, so the proxy has made it up.
+        // No directory server in these tests sends this result code, so the proxy has made it up.
         Verdict::Harmed
     } else if !has_failed && !has_lost_login {
         Verdict::NoWorse

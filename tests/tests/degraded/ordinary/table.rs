@@ -1,4 +1,5 @@
-//! Compares the proxy with haproxy on some ordinary days, with default settings. `make sick-table` runs this.
+//! Compares the proxy with haproxy in some scenarios of routine disturbances, with default settings. `make sick-table`
+//! runs this.
 
 use std::thread;
 

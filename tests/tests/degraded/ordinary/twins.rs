@@ -14,8 +14,8 @@ use bindproxy_tests::wait::Stopwatch;
 use crate::clients::PAGED_RESULTS;
 use crate::server::{PERSONS, RIGHT};
 
-/// The proxy disconnects a refused writer between two requests. A request that ends within this time has raced with
-/// that disconnection.
+/// The proxy disconnects a client whose write was rejected, between two of its requests. A request that ends within
+/// this time has raced with that disconnection.
 const CROSSING: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl Habit {
     }
 }
 
-/// Why a piece of work has failed.
+/// Why a client's login or request has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
     Code(u32),
@@ -51,20 +51,20 @@ pub(super) struct Outcome {
     pub(super) result: Result<(), Fault>,
     /// True if the client could not connect.
     pub(super) was_refused: bool,
-    /// Since the start of the test's day.
+    /// When the request ended, counted from the start of the scenario.
     pub(super) ended: Duration,
     /// How long the new login took, if the client had lost its connection.
     pub(super) new_login: Option<Duration>,
-    /// True if a request had failed on the connection that it has lost.
+    /// True if a request had failed on the connection that the client has lost.
     pub(super) had_failed: bool,
     /// When the client's last login began and ended.
     pub(super) connected: Duration,
     pub(super) logged_in: Duration,
-    /// The requests that have failed since then.
+    /// The number of requests that have failed since the client's last login.
     pub(super) failures: u32,
 }
 
-/// One piece of work of a pair.
+/// The results of the same request, sent directly and through the proxy.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Round {
     pub(super) habit: Habit,
@@ -91,7 +91,8 @@ struct Client {
 
 impl Twins {
     pub(super) fn new(habit: Habit, servers: &[Endpoint], proxy: &Endpoint) -> Self {
-        // Identical logins wait for each other in the proxy, so writers with one name would all end up at one server.
+        // Numbers the writing clients, so that each has its own name. Identical logins wait for each other in the
+        // proxy, so clients with one name would all end up at one server.
         static WRITERS: AtomicUsize = AtomicUsize::new(0);
         let person = if habit.writes() { 2 + WRITERS.fetch_add(1, Ordering::Relaxed) % (PERSONS - 2) } else { 1 };
         let person = format!("person-{person}");
@@ -113,7 +114,8 @@ impl Twins {
             let proxied = self.proxied.work(habit, clock);
             Round { habit, began, direct: direct.join().unwrap(), proxied }
         });
-        // Left at the standby, the direct twin would fail for the rest of the day, and excuse everything.
+        // If the direct client stayed at the read-only standby, all its later writes would fail, and that would excuse
+        // every failure through the proxy.
         if habit == Habit::BusyWriter && round.direct.result.is_err() {
             self.direct.connection = None;
         }
@@ -121,7 +123,8 @@ impl Twins {
     }
 
     pub(super) fn pause(&self) {
-        // It takes up to 4 s to bring a writer back to the primary, and one that writes meanwhile is refused again.
+        // It takes up to 4 s to bring a writing client back to the primary. If it writes meanwhile, the standby rejects
+        // the write again.
         sleep(Duration::from_millis(match self.habit {
             Habit::Writer => 5_000,
             Habit::BusyWriter => 500,

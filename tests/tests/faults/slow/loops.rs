@@ -22,14 +22,14 @@ fn wait_for_reason(proxy: &Proxy, wanted: &str) {
     wait::until_true(wanted, PATIENCE, || reason(proxy) == wanted);
 }
 
-/// Asserts that only the health check and the probe, together three times a second, connect to the balancer, although
-/// clients keep sending requests.
+/// Asserts that only the proxy's health check and its reconnection probe, together three times a second, connect to the
+/// balancer, although clients keep sending requests.
 fn assert_no_connection_storm(balancer: &Forwarder, front: &Endpoint) {
     let (watch, before) = (Stopwatch::start(), balancer.connections());
     let search = request::search(PEOPLE, Scope::Base, &request::present("objectClass"), &[], 0);
     let operations = [search, request::bind(ALICE, ALICE_PASSWORD)];
     for _ in 0..3 {
-        // The proxy keeps each client for a second, so the requests must overlap.
+        // The proxy holds each client for a second before closing it, so send the requests concurrently.
         let mut clients = [(); 20].map(|()| front.connect());
         for (client, operation) in clients.iter_mut().zip(operations.iter().cycle()) {
             client.send(&request::message(1, operation));
@@ -82,7 +82,7 @@ fn two_proxies_that_are_each_others_upstream_detect_the_loop() {
         Configuration::in_front_of(&balancer.endpoint()).section("upstreamPolicy", EVERY_SECOND).start()
     };
     let (first, second) = (behind(&to_second), behind(&to_first));
-    // A chain of two proxies is no loop.
+    // One proxy in front of another is a chain, and must not be reported as a loop.
     to_second.point_at(second.endpoint().socket_address());
     wait::until_true("two checks through both", PATIENCE, || to_first.connections() > 4);
     assert_eq!((reason(&first), reason(&second)), ("Healthy".to_owned(), "Healthy".to_owned()));

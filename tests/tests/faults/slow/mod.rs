@@ -1,4 +1,4 @@
-//! Tests that wait long or need much CPU. `make test` skips every module of this name.
+//! Tests that wait long or need much CPU. `make test` skips every module named `slow`.
 
 mod flood;
 mod loops;

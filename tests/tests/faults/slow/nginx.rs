@@ -1,4 +1,4 @@
-//! nginx in front, which sends version 1 of the PROXY header and no other.
+//! nginx in front of the proxy. nginx sends only version 1 of the PROXY protocol header.
 
 use std::net::Ipv4Addr;
 use std::process::Command;

@@ -10,7 +10,7 @@ use crate::fixture::{PEOPLE, fixture};
 
 const ENTRIES: u64 = 30_000;
 const OCTETS: usize = 2_000;
-/// Far below the 60 MB that the answer has, far above what buffers take.
+/// Far below the 60 MB of the search result, and far above what the proxy's buffers need.
 const GROWTH_LIMIT: u64 = 12 << 20;
 
 #[test]

@@ -13,14 +13,14 @@ use bindproxy_tests::prometheus::{Prometheus, Sample, hasty};
 use bindproxy_tests::wait;
 use serde_json::{Value, json};
 
-/// The longest from a cause to its alert: a health check, a kubelet's sync, two scrapes and an evaluation.
+/// The longest time from a cause to its alert: a health check, a kubelet's sync, two scrapes and an evaluation.
 pub(crate) const SOON: Duration = Duration::from_secs(90);
 const FOLDER: &str = "charts/bindproxy-operator/files";
 const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
                      healthCheck: {intervalSeconds: 1, failureThreshold: 1, successThreshold: 1}}";
 
-/// Alerts whose cause this cluster cannot show, or not in the time of a test; `tests/tests/alerts` has them with made-up
-/// series.
+/// Alerts whose cause cannot be produced in this cluster, or not within a test's time; `tests/tests/alerts` tests them
+/// with made-up series.
 const LEFT_OUT: [(&str, &str); 18] = [
     ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `sick` shows its gauge"),
     ("BindProxyUpstreamDistrusted", "needs a password backend that fails; the suite `openldap` shows its gauge"),
@@ -47,7 +47,7 @@ const LEFT_OUT: [(&str, &str); 18] = [
 
 type Labels = BTreeMap<String, String>;
 
-/// A Prometheus, and whose pods it scrapes: those of the namespaces, and the operator's.
+/// A Prometheus server that scrapes the pods of the given namespaces, and the operator's pods.
 pub(crate) struct Watch {
     prometheus: Prometheus,
     namespaces: Vec<String>,
@@ -101,7 +101,7 @@ impl Watch {
             let firing = self.firing();
             let inside = firing.iter().filter(|fires| fires.get("namespace").is_some_and(|is| is == namespace));
             let names: BTreeSet<&str> = inside.map(|fires| fires["alertname"].as_str()).collect();
-            // The alerts count as settled only after the first scrape.
+            // The set of firing alerts counts as final only after every pod has been scraped.
             calm = if names == wanted && self.knows_all_of(namespace) && self.scraped() { calm + 1 } else { 0 };
             (calm >= 5).then_some(())
         });
@@ -145,7 +145,7 @@ impl Watch {
     }
 }
 
-/// A rule file, for all BindProxies.
+/// Returns an alert rule file whose rules apply to all BindProxies.
 fn rules(file: &str) -> String {
     let path = repository().join(FOLDER).join(file);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));

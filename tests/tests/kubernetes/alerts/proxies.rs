@@ -101,7 +101,7 @@ fn alerts_fire_for_failing_directories_and_every_panel_has_data() {
 }
 
 #[test]
-fn alerts_fire_for_storms_full_caches_many_connections_and_rejected_peers() {
+fn alerts_fire_for_bind_storms_full_caches_many_connections_and_rejected_peers() {
     with_namespace("alerts-clients", |namespace| {
         let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();

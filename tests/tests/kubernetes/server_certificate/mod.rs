@@ -47,7 +47,7 @@ fn the_bind_proxy_from_the_readme_serves_only_verified_ldaps() {
 }
 
 #[test]
-fn deleting_the_config_map_the_bindproxy_or_the_secret_ends_in_a_working_state() {
+fn ldaps_works_again_after_deleting_the_ca_config_map_the_bind_proxy_or_the_secret() {
     with_namespace("tls-deleted", |namespace| {
         let site = Site::new(namespace);
         let small = || {

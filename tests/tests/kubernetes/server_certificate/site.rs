@@ -68,7 +68,7 @@ impl<'a> Site<'a> {
         process::outcome(&mut whoami).0.success()
     }
 
-    /// Waits until one CA is left, and expects that every pod serves a login with it.
+    /// Waits until only one CA is published, and expects that a client that trusts it can log in at every pod.
     pub(crate) fn expect_working(&self) {
         let proxies = self.proxies();
         proxies.until("one CA with its Secret", PATIENCE, || {

@@ -56,7 +56,7 @@ fn body(namespace: &Namespace, watch: &Watch) {
     drop(policy);
     refused.delete();
 
-    // The operator leaves what it cannot read alone, and says so.
+    // The operator leaves a BindProxy that it cannot decode unchanged, and reports it.
     let loosened = Loosened::definition();
     let odd = format!(
         "apiVersion: bindproxy.io/v1alpha1\nkind: BindProxy\nmetadata: {{name: odd}}\n\
@@ -72,7 +72,7 @@ fn body(namespace: &Namespace, watch: &Watch) {
     drop(loosened);
     watch.ends("BindProxyOperatorRejectedResources");
 
-    // Another client holds the Lease, and renews it.
+    // Another client holds the operator's leader election Lease, and renews it.
     watch.until("somebody else to lead", || {
         let lease = r#"{"spec": {"holderIdentity": "somebody", "leaseDurationSeconds": 60}}"#;
         let _told = kubectl(&["patch", "lease", RELEASE, "--namespace", SYSTEM, "--type=merge", "-p", lease]);

@@ -94,7 +94,7 @@ fn all_pods_keep_serving_without_the_api_server() {
     });
 }
 
-/// A password that is presented to one pod after the other reaches the directory once.
+/// Asserts that a wrong password that is sent to one pod after the other reaches the directory only once.
 fn learned_by_all(slapd: &bindproxy_tests::slapd::Slapd, pods: &[Pod], name: &str, times: usize) {
     for pod in pods {
         assert_eq!(login(pod.address(LDAP_PORT), name, "stale"), Outcome::Code(49), "{name} at {pod}");
@@ -106,7 +106,7 @@ fn ready(pod: &Pod) -> bool {
     pod.http("/readyz").is_some_and(|(status, _)| status == 200)
 }
 
-/// When the process in a pod began; `None` while there is none.
+/// Returns when the proxy process in a pod started, or `None` while none is running.
 fn joined_at(pod: &Pod) -> Option<u64> {
     let (_, text) = pod.http("/metrics")?;
     scrape::sum(&text, "process_start_time_seconds", &[]).map(|seconds| seconds as u64)

@@ -14,8 +14,8 @@ use bindproxy_tests::kubernetes::{Upstream, alone_with_namespace, cluster};
 
 use crate::plugin::Helpdesk;
 
-/// The time that the manual guarantees. It is shorter than the lifetime of a cached DNS answer, so DNS alone cannot
-/// meet it.
+/// The manual guarantees that new pods find each other within this time. It is shorter than the lifetime of a cached
+/// DNS answer, so DNS alone cannot meet it.
 pub(super) const INTRODUCED_WITHIN: Duration = Duration::from_secs(15);
 
 /// Keeps the DNS cache enabled until it is dropped.
@@ -48,7 +48,7 @@ impl Drop for CachedDns {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
+fn a_healthy_rollout_behind_a_dns_cache_gives_no_warning_and_passes_the_check_command() {
     let own = cluster().own();
     alone_with_namespace("cached-dns", |namespace| {
         let _dns = CachedDns::begin(own);
@@ -79,7 +79,7 @@ fn a_healthy_rollout_gives_no_warning_and_passes_the_check() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn three_pods_that_start_from_zero_try_an_old_password_once() {
+fn three_pods_that_start_together_behind_a_dns_cache_forward_an_old_password_only_once() {
     let own = cluster().own();
     alone_with_namespace("cold-start", |namespace| {
         let _dns = CachedDns::begin(own);
@@ -89,7 +89,7 @@ fn three_pods_that_start_from_zero_try_an_old_password_once() {
         for start in 1..=5 {
             let user = directory.slapd.add_user(&format!("cold-start-{start}"), "right");
             proxies.scale(3);
-            // Each pod gets the password as soon as it serves.
+            // Send the old password to each pod as soon as that pod serves.
             proxies.until("three ready pods", PATIENCE, || {
                 let ready: Vec<_> = proxies.pods().into_iter().filter(Pod::ready).collect();
                 for pod in &ready {

@@ -13,8 +13,8 @@ use bindproxy_tests::kubernetes::{alone_with_namespace, cluster};
 
 use crate::others_kinds::{CERT_MANAGER, MONITORING, expect_known};
 
-/// Checks the chart's own monitors and rules with a real upgrade, and those of each values file and of the manual's
-/// example with a dry run.
+/// Checks the chart's own monitors and alert rules with a real Helm upgrade. Those from each values file and from the
+/// manual's example are checked with a dry run.
 #[test]
 fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
     alone_with_namespace("chart-kinds", |namespace| {
@@ -62,7 +62,8 @@ fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
     });
 }
 
-/// Returns values that enable these objects, and that fail if the cluster lacks their kinds.
+/// Returns the Helm arguments that enable the monitoring objects named in `values`, and that make Helm fail if the
+/// cluster lacks their CRDs.
 fn enabled(values: [&str; 2]) -> Vec<String> {
     let set =
         |value| format!("{value}.enabled=true,{value}.renderMode=failIfMissing,{value}.labels.release=prometheus");

@@ -29,8 +29,8 @@ pub(super) const POLICIES: &str = "mutatingadmissionpolicybindings,mutatingadmis
     validatingadmissionpolicybindings,validatingadmissionpolicies";
 const CRD: &str = "bindproxies.bindproxy.io";
 
-/// Clients keep their connections all the time. `N-1` is the chart as it is, with a lower version, another definition and
-/// other values.
+/// Clients keep their connections throughout. `N-1` stands for an older chart: the current one with a lower version, a
+/// different CRD, and different values.
 #[test]
 #[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
 fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
@@ -87,8 +87,8 @@ fn uninstall_reinstall_and_upgrade_leave_the_proxies_alone() {
     });
 }
 
-/// The operator, the chart and the proxies are those of the previous release. Pods with the default image are replaced,
-/// the others stay, and the directory sees each stale password once.
+/// The operator, the chart and the proxies start as those of the previous release. The update replaces only the pods
+/// with the default image, and the directory sees each stale password once.
 #[test]
 #[cfg_attr(
     any(lacks = "history", lacks = "own_cluster"),
@@ -105,7 +105,7 @@ fn an_update_from_the_previous_release_fails_no_login_and_loses_no_cached_failur
         assert_eq!(released(), "", "what Helm 4 has left behind");
         let scratch = Scratch::new("charts");
         let tags = format!("image.tag={release},proxyImage.tag={release}");
-        // Other tests have patched the definition, or applied it with Helm 3.
+        // Other tests have patched the CRD, or applied it with Helm 3.
         Helm::Four.release(
             "install",
             &released::chart(release, &scratch),
@@ -207,7 +207,7 @@ fn helm_test_checks_the_proxies_listed_in_the_values() {
 
 /// Nothing is changed, and the error message names the mistyped value.
 #[test]
-fn a_mistyped_value_fails_with_its_name() {
+fn a_mistyped_helm_value_fails_with_an_error_that_names_it() {
     with_namespace("helm-typo", |_| {
         let before = revisions();
         for helm in [Helm::Four, Helm::Three] {
@@ -253,7 +253,7 @@ impl Helm {
         told
     }
 
-    /// `install` or `upgrade` of the release to a chart, with the values of this suite.
+    /// Runs `helm install` or `helm upgrade` with the given chart and the values of this test suite.
     pub(super) fn release(self, action: &str, chart: &Path, more: &[&str]) {
         let values = cluster().values();
         let mut all = vec![action, RELEASE, path(chart), "--namespace", SYSTEM, "--wait", "--timeout", "180s"];
@@ -269,7 +269,7 @@ struct Standing {
     definition: Option<String>,
     bind_proxy: Option<String>,
     stateful_set: Option<String>,
-    /// Name, uid and restarts.
+    /// The name, UID, and restart count of each pod.
     pods: Vec<(String, String, i32)>,
 }
 
@@ -298,11 +298,12 @@ pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
         if outcome.is_err() {
             println!("{}", must(&["get", "all", "--namespace", SYSTEM, "-o", "wide"]));
         }
-        // Helm 3 and a failure may leave a release that cannot be upgraded.
+        // Uninstall first, because Helm 3 or a failed test may leave a release that cannot be upgraded.
         let _gone =
             kubectl(&["delete", "pods", "--namespace", SYSTEM, "--selector", "app.kubernetes.io/component=test"]);
         let restored = catch_unwind(AssertUnwindSafe(|| cluster().install(&[])));
-        // Helm keeps the policies on uninstall. A cluster without injection lacks these kinds.
+        // Helm keeps the sidecar injection policies on uninstall. Deleting them may fail, because a cluster without
+        // injection support lacks their resource kinds.
         let _gone = kubectl(&["delete", POLICIES, "--selector", &format!("app.kubernetes.io/instance={RELEASE}")]);
         if let Err(panic) = outcome.and(restored) {
             resume_unwind(panic);
@@ -310,7 +311,7 @@ pub(super) fn changing_the_release(test: &str, body: impl FnOnce(&Namespace)) {
     });
 }
 
-/// The chart as it might have been before: a lower version, another definition.
+/// Returns a simulated earlier version of the chart, with a lower version number and a different CRD.
 fn older_chart(scratch: &Scratch) -> PathBuf {
     let older = scratch.join("bindproxy-operator");
     process::run(Command::new("cp").arg("-r").arg(chart()).arg(&older));
@@ -339,7 +340,7 @@ fn path(path: &Path) -> &str {
     path.to_str().expect("a path in UTF-8")
 }
 
-/// YAML in flow style as JSON.
+/// Converts YAML in flow style to JSON.
 fn json(yaml: &str) -> String {
     let value: serde_json::Value = serde_saphyr::from_str(yaml).expect("YAML");
     value.to_string()
@@ -362,7 +363,7 @@ impl Described for k8s_openapi::apiextensions_apiserver::pkg::apis::apiextension
     }
 }
 
-/// The objects of the release but for the CRD.
+/// Returns the objects of the Helm release, except for the CRD.
 fn released() -> String {
     must(&["get", KINDS, "-A", "-o", "name", "-l", &format!("app.kubernetes.io/instance={RELEASE}")])
 }

@@ -10,14 +10,14 @@ use bindproxy_tests::kubernetes::{Namespace, alone_with_namespace};
 
 use crate::server_certificate::site::Site;
 
-/// The request that is rejected, as a resource and a CEL condition.
+/// The API request that the admission policy rejects, as a resource and a CEL condition.
 const STATUS: (&str, &str) = ("bindproxies/status", "true");
 const SECRET: (&str, &str) = ("secrets", "!request.dryRun && request.name.startsWith('corp-server-')");
 const PODS: (&str, &str) = ("statefulsets", "true");
 
 #[test]
 #[cfg_attr(not(e2e_full), ignore = "takes minutes: make e2e-full")]
-fn killing_the_operator_between_any_two_steps_ends_in_a_working_state() {
+fn killing_the_operator_between_any_two_certificate_steps_ends_in_a_working_state() {
     alone_with_namespace("tls-interrupted", |namespace| {
         let site = Site::new(namespace);
         let proxies = site.proxies();
@@ -52,7 +52,8 @@ fn killing_the_operator_between_any_two_steps_ends_in_a_working_state() {
             assert_eq!(site.state().serving, next);
             namespace.must(&["delete", "--cascade=foreground", "bindproxy/corp"]);
             namespace.must(&["delete", "configmap/corp-server-ca"]);
-            // The next policy would keep the garbage collector from finishing.
+            // Wait for the deletion now, because the admission policy of the next round would keep the garbage
+            // collector from finishing.
             namespace.must(&["wait", "--for=delete", "statefulset/corp", "--timeout=2m"]);
         }
     });

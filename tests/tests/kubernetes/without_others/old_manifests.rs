@@ -7,7 +7,7 @@ use bindproxy_tests::scratch::Scratch;
 
 use super::sidecars::wiki::shell;
 
-/// A name, and the command that applies the chart or the file in `$folder`.
+/// The name of each deployment tool, and its command that applies the chart or the file in `$folder`.
 const TOOLS: [(&str, &str); 4] = [
     ("apply", "kubectl apply -f $folder/templates"),
     ("server-side", "kubectl apply --server-side -f $folder/templates"),
@@ -18,7 +18,8 @@ const TOOLS: [(&str, &str); 4] = [
 pub(super) struct OldManifests<'a> {
     namespace: &'a Namespace,
     folder: Scratch,
-    /// The name of each BindProxy, its command, and its stored listeners.
+    /// The name of each BindProxy, the command that applies it, and the listeners that the API server has stored for
+    /// it.
     applied: Vec<(String, String, Value)>,
 }
 
@@ -46,7 +47,8 @@ impl<'a> OldManifests<'a> {
         this
     }
 
-    /// A tool that would drop a stored field is rejected, with the YAML to add.
+    /// Applies each manifest again, and expects unchanged listeners. A tool whose request would drop a stored field is
+    /// rejected, with a message that shows the YAML to add.
     pub(super) fn expect_no_changed_listener(&self) {
         for (name, command, listeners) in &self.applied {
             let printed = shell(self.namespace, &self.folder, &format!("({command}) 2>&1 || echo rejected"));

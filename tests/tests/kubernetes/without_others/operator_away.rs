@@ -68,8 +68,8 @@ fn rollouts_and_logins_continue_without_the_operator() {
     });
 }
 
-/// The operator crashes during a rollout. Its container restarts and still holds the lease, and the rollout finishes
-/// once.
+/// The operator crashes during a rollout. Its container restarts and still holds the leader election lease, and the
+/// rollout finishes once.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
 fn a_killed_operator_resumes_its_rollout() {
@@ -141,7 +141,7 @@ fn the_standby_operator_takes_over_from_the_leader() {
             });
             figures::record_seconds(&format!("operator: lease moved after the leader was {how}"), watch.elapsed());
             assert_eq!(holder(), Some(next.name()));
-            // The new leader must also apply changes, not just hold the lease.
+            // The new leader must also apply changes, not just hold the leader election lease.
             proxies.patch(&format!("spec: {{service: {{annotations: {{example.org/how: {how}}}}}}}"));
             proxies.until("the change to arrive", PATIENCE, || {
                 let service: k8s_openapi::api::core::v1::Service = namespace.get("corp")?;

@@ -21,7 +21,7 @@ const MANY: usize = 500;
 const AT_A_TIME: usize = 50;
 /// How long the operator is measured. It reconciles each BindProxy once in that time.
 const WATCHED: Duration = Duration::from_secs(60);
-/// As installed by default, unlike for the other tests.
+/// The resync interval of a default installation, which the other tests change.
 const RESYNC: &str = "operator.resyncSeconds=60";
 /// The maximum CPU use, in percent of one core, for reconciliations that change nothing. It is three times what 500
 /// BindProxies need on two busy cores, and a quarter of what they need with a reconciliation every ten seconds.
@@ -85,8 +85,8 @@ fn the_idle_operator_stays_below_100_mb_with_500_bind_proxies() {
         figures::record_seconds("operator: 500 BindProxies applied", watch.elapsed());
         let resident = at_rest(namespace, MANY, WATCHED);
         assert!(resident < 100e6, "{resident} octets");
-        // Delete them before the operator of the other tests starts, because it would have to reconcile all that are
-        // left.
+        // Delete the BindProxies before the operator of the other tests starts, because it would have to reconcile all
+        // that are left.
         let deleted = namespace.kubectl(&["delete", "bindproxies", "--all"]);
         assert!(deleted.done, "{}", deleted.errors);
         wait::until_true("the end of everything", APPLIED, || {

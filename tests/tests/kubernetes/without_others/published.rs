@@ -33,7 +33,7 @@ fn a_release_installs_from_its_registry_without_values() {
         installation::uninstalled_during(cluster(), || {
             let command = documented_command().replace(published, &local);
             let mut words: Vec<&str> = command.split_whitespace().skip(1).collect();
-            // The registry has no TLS, and the definition is there from the release that was uninstalled.
+            // The registry has no TLS, and the CRD is left over from the Helm release that was uninstalled.
             words.extend(["--version", VERSION, "--plain-http", "--take-ownership", "--force-conflicts"]);
             let (done, told) = cluster().helm(&words);
             assert!(done, "{command}\n{told}\n{}", registry.log());
@@ -66,7 +66,7 @@ fn upload_chart(registry: &str) {
     }
 }
 
-/// The operator starts a proxy, whose image comes from the registry too, and it answers.
+/// Asserts that the operator starts a proxy whose image comes from the test's registry, and that this proxy answers.
 fn serves(namespace: &Namespace, registry: &Registry, owner: &str) {
     let directory = Upstream::shared();
     let user = directory.slapd.add_user("published", "right");

@@ -1,4 +1,4 @@
-//! Types the commands of docs/quick-start.md.
+//! Runs the commands of docs/quick-start.md.
 
 use std::process::Command;
 
@@ -51,7 +51,7 @@ fn follow(namespace: &Namespace) {
     assert_eq!((prevented.len(), prevented.iter().sum()), (3, 19), "{output}");
 }
 
-/// Returns the code blocks in this `language`. Blocks of output have none.
+/// Returns the page's code blocks in this `language`. Blocks that show output have no language.
 fn blocks<'a>(page: &'a str, language: &'a str) -> impl Iterator<Item = &'a str> {
     page.split("```").skip(1).step_by(2).filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
 }
@@ -64,7 +64,7 @@ fn commands(page: &str, namespace: &Namespace) -> String {
         ("kubectl create namespace mail\n", String::new()),
         ("-n mail ", format!("-n {name} ")),
         ("/namespaces/mail/", format!("/namespaces/{name}/")),
-        // The definition is there, from the release that was uninstalled (docs/install.md).
+        // The CRD is left over from the Helm release that was uninstalled (docs/install.md).
         ("--create-namespace --wait", "--create-namespace --wait --take-ownership --force-conflicts".to_owned()),
     ];
     changes.iter().fold(commands, |commands, (from, to)| {

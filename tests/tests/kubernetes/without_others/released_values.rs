@@ -7,14 +7,15 @@ use serde_json::Value;
 
 const VALUES: &str = "charts/bindproxy-operator/values.yaml";
 
-/// The suite's own images take precedence over those in the file.
+/// The test suite's own images take precedence over those in the old values file.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn the_operator_works_with_the_values_of_each_release() {
     alone_with_namespace("released-values", |namespace| {
         let scratch = Scratch::new("values");
         let mut installations = Vec::new();
-        // Most releases have changed at most the comments, and each installation takes seconds.
+        // Skip duplicate values files. Most releases changed at most the comments in them, and each installation takes
+        // seconds.
         let mut different = releases::all();
         different.dedup_by_key(|release| serde_saphyr::from_str::<Value>(&release.file(VALUES)).expect("YAML"));
         for release in different {

@@ -21,7 +21,7 @@ fn an_undecodable_bind_proxy_does_not_hold_up_the_others() {
         assert_eq!(rejected(), 0.0);
 
         let loosened = Loosened::definition();
-        // The API server serves a changed definition a moment later.
+        // The API server starts using a changed CRD only a moment later.
         let bad = json!({
             "apiVersion": "bindproxy.io/v1alpha1",
             "kind": "BindProxy",
@@ -37,8 +37,8 @@ fn an_undecodable_bind_proxy_does_not_hold_up_the_others() {
             (events.contains("InvalidSpec") && events.contains("deafening")).then_some(())
         });
 
-        // Change an existing BindProxy, create a new one, and restart the operator, whose watch lists the bad one
-        // first.
+        // Change an existing BindProxy, create a new one, and restart the operator, whose watch lists the undecodable
+        // BindProxy first.
         good.scale(2);
         good.ready();
         namespace.bind_proxy("new", &spec).ready();
@@ -78,7 +78,7 @@ fn rejected() -> f64 {
         .sum()
 }
 
-/// Removes the list of allowed levels from the CRD until this is dropped.
+/// Removes the list of allowed log levels from the CRD until this is dropped.
 pub(crate) struct Loosened(Value);
 
 impl Loosened {

@@ -10,7 +10,7 @@ use bindproxy_tests::kubernetes::cluster::{RELEASE, SYSTEM};
 use bindproxy_tests::kubernetes::{Namespace, Proxies, Upstream, alone_with_namespace, cluster};
 use bindproxy_tests::wait;
 
-/// Every rule of the operator's account in a namespace that it watches.
+/// Every RBAC rule that the operator's ServiceAccount has in a namespace that it watches.
 const RIGHTS: [(&str, &[&str]); 16] = [
     ("bindproxies.bindproxy.io", &["get", "list", "watch"]),
     ("bindproxies.bindproxy.io/status", &["patch"]),
@@ -46,8 +46,8 @@ fn the_operator_neither_touches_nor_has_rights_in_other_namespaces() {
         let untouched = other.bind_proxy("corp", &spec);
         let proxies = watched.bind_proxy("corp", &spec);
         proxies.ready();
-        // The BindProxy in the watched namespace is ready, so an operator that saw this one would have started on it
-        // too.
+        // The BindProxy in the watched namespace is ready, so an operator that saw the one in the unwatched namespace
+        // would have started on it by now.
         assert_eq!(untouched.status().observed_generation, Some(-1), "{:?}", untouched.status());
         for kind in ["statefulsets", "services", "secrets", "pods"] {
             let found = other.kubectl(&["get", kind, "-o", "name"]).output;
@@ -71,7 +71,7 @@ fn the_operator_neither_touches_nor_has_rights_in_other_namespaces() {
     });
 }
 
-/// Returns the permissions that differ from the table.
+/// Returns the operator's permissions that differ from those in `RIGHTS`.
 fn differences(namespace: &str, watched: bool) -> Vec<String> {
     let mut wrong = Vec::new();
     for (resource, verbs) in RIGHTS {

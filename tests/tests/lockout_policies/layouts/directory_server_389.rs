@@ -57,9 +57,9 @@ fn add_second_suffix(server: &DirectoryServer389) -> [String; 3] {
     })
 }
 
-/// Each layout builds on the one before, because a new server takes long to start.
+/// Each directory configuration builds on the one before, because a new server takes long to start.
 #[test]
-fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_policies() {
+fn init_reports_the_true_protection_for_each_directory_setup_from_a_new_server_to_local_policies() {
     let server = &DirectoryServer389::start_without_tls();
     server.turn_access_log_off();
     let service_account = &server.add_user("reader", PASSWORD);
@@ -95,7 +95,7 @@ fn init_reports_the_true_protection_for_each_layout_from_a_new_server_to_local_p
     Layout { init_says, expected: Expected::Reason("PolicyUnreadable"), ..layout("hidden-default") }.play();
 
     add_rule(server, "cn=config", &grant::configuration_rule(service_account));
-    // The date stays in the entry when expiry is disabled.
+    // The password's expiry date stays in the entry even when expiry is disabled.
     let dated = &server.add_user("dated-reader", PASSWORD);
     add_rule(server, SUFFIX, &grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(dated)));
     add_rule(server, "cn=config", &grant::configuration_rule(dated));

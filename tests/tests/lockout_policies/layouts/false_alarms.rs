@@ -1,4 +1,5 @@
-//! Healthy OpenLDAP sites, at which neither clients nor administrators may accidentally change the safety verdict.
+//! Healthy OpenLDAP setups. Nothing that clients or administrators do there may accidentally change whether the proxy
+//! reports accounts as safe from lockout.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use super::openldap::{POLICY, SECOND, Site, add_people};
 use super::{Expected, cleartext};
 
 #[test]
-fn manual_locks_and_a_lockout_under_an_earlier_policy_leave_the_verdict_safe() {
+fn manual_locks_and_a_lockout_under_an_earlier_policy_leave_accounts_reported_as_safe() {
     let site = Site::start(|_| Settings::default());
     let earlier = site.slapd.add_user("earlier", "right");
     for guess in ["one", "two", "three"] {
@@ -57,7 +58,7 @@ impl Script for OwnLock {
 }
 
 #[test]
-fn a_user_who_locks_their_own_account_during_a_failed_bind() {
+fn a_user_who_locks_their_own_account_during_a_failed_bind_leaves_accounts_reported_as_safe() {
     let access = vec!["to * by self write by * read".to_owned()];
     let site = Site::start(|_| Settings { access, ..Settings::default() });
     let dn = site.slapd.add_user("mallory", "right");
@@ -87,11 +88,11 @@ fn a_default_policy_that_records_but_ignores_locks_is_reported_as_no_lockout() {
 }
 
 #[test]
-fn hidden_attributes_count_only_within_the_base_dns_and_after_a_login() {
+fn hidden_attributes_are_reported_only_within_the_base_dns_and_after_a_login() {
     let hidden = "to filter=(sn=hidden) attrs=pwdFailureTime,pwdAccountLockedTime,pwdChangedTime by * none";
     let access = vec![hidden.to_owned(), "to * by * read".to_owned()];
     let site = Site::start(|_| Settings { access, ..Settings::default() });
-    // The sample that policy discovery reads ends before the entries below.
+    // Add enough accounts that the sample which lockout policy discovery reads does not reach the entries added below.
     for number in 0..20 {
         site.slapd.add_user(&format!("user-{number}"), "right");
     }
@@ -135,7 +136,7 @@ fn the_root_dns_of_three_glued_databases_cause_no_false_alarm() {
 }
 
 #[test]
-fn hidden_accounts_without_ppolicy_leave_the_verdict_at_policy_unreadable() {
+fn hidden_accounts_without_ppolicy_leave_the_safety_status_at_policy_unreadable() {
     let site = Site::start(|files| Settings {
         after_database: format!(
             "database mdb\nsuffix {SECOND}\nrootdn {ADMIN}\ndirectory {}\n\

@@ -35,7 +35,7 @@ fn locks_once(layout: &mut Layout<'_>, reason: &'static str) {
 }
 
 #[test]
-fn a_laxer_visible_policy_is_reported_after_one_early_lockout() {
+fn a_visible_policy_that_is_laxer_than_the_real_one_is_reported_after_one_early_lockout() {
     let mut site = with_hidden_default(AFTER_TWENTY);
     let running = site.play("hidden default", |it| locks_once(it, "EarlyLockout"));
     site.slapd.reconfigure(&Settings::default());
@@ -44,7 +44,7 @@ fn a_laxer_visible_policy_is_reported_after_one_early_lockout() {
 }
 
 #[test]
-fn a_visible_exemption_makes_init_warn_of_a_hidden_policy() {
+fn a_service_account_with_its_own_non_locking_policy_makes_init_warn_of_a_hidden_default_policy() {
     let site = with_hidden_default(&[("pwdLockout", "FALSE")]);
     front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", LAX)]);
     site.play("exemption", |it| {

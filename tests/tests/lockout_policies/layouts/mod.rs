@@ -1,6 +1,6 @@
-//! Runs `init` against real directories in healthy and faulty layouts, and simulates an old password, a reset, and an
-//! unlock. Either the directory's failure counts confirm the guarantees that `init` printed, or the proxy reports the
-//! gap.
+//! Runs `init` against real directories with correct and faulty configurations, and simulates an old password, a reset,
+//! and an unlock. Either the directory's failure counts confirm the guarantees that `init` printed, or the proxy
+//! reports that protection is incomplete.
 
 mod directory_server_389;
 mod false_alarms;
@@ -25,7 +25,7 @@ use serde_json::Value;
 
 use crate::PASSWORD;
 
-/// Longer than the time in which a failure after a password change is cached only briefly.
+/// Longer than the period after a password change during which a failure is cached only briefly.
 const SETTLED: Duration = Duration::from_secs(3);
 
 type SetPassword<'a> = Box<dyn Fn(&str, &str) + Sync + 'a>;
@@ -35,12 +35,12 @@ struct Layout<'a> {
     /// The directory that checks the passwords.
     directory: &'a dyn TestDirectory,
     set_password: SetPassword<'a>,
-    /// The server's URL and the options, except for the service account.
+    /// The server's URL and the options for `init`, except those for the service account.
     arguments: Vec<String>,
     service_account: &'a str,
     /// Accounts with the password `right`.
     users: [String; 3],
-    /// Logins that must not change the result.
+    /// Additional logins that must not change the safety status that the proxy reports.
     other_logins: Vec<(String, &'static str)>,
     has_soft_lockout: bool,
     /// The threshold of `lockoutPolicy`, if it is configured.
@@ -52,11 +52,13 @@ struct Layout<'a> {
 
 #[derive(Clone, Copy)]
 enum Expected {
-    /// The counters confirm the guarantees, and the result is safe.
+    /// The directory's failure counts confirm the guarantees that `init` printed, and the proxy reports accounts as
+    /// safe.
     Safe,
-    /// The guarantees hold, but `/statusz` gives this reason why it cannot confirm safety.
+    /// The guarantees that `init` printed hold, but `/statusz` gives this reason why it cannot confirm that accounts
+    /// are safe.
     Unconfirmed(&'static str),
-    /// `/statusz` gives this reason once the users have logged in.
+    /// `/statusz` gives this reason for its lockout safety status once the users have logged in.
     Reason(&'static str),
     /// Guesses lock one account. `/statusz` then gives this reason, and further guesses lock no other account.
     LocksOnce(&'static str),
@@ -80,7 +82,8 @@ impl Running {
         wait::until_true(&gauge, PATIENCE, || self.init.get("/metrics").contains(&gauge));
     }
 
-    /// Waits longer than the proxy needs to confirm a gap, and then until a policy discovery has finished.
+    /// Waits longer than the proxy needs to confirm a gap in its protection, and then until it has read the lockout
+    /// policies again.
     fn assert_stays(&self, reason: &str) {
         sleep(CONFIRMATION_DELAY + SETTLED);
         self.append_to_configuration("sources: [{cidr: 192.0.2.0/24, name: Office}]");
@@ -96,7 +99,7 @@ impl Running {
         }
     }
 
-    /// A changed configuration starts a policy discovery.
+    /// A changed configuration makes the proxy read the directory's lockout policies again.
     fn append_to_configuration(&self, line: &str) {
         self.init.folder.write("bindproxy.yaml", format!("{}\n{line}\n", self.init.read("bindproxy.yaml")));
     }
@@ -173,8 +176,8 @@ impl Layout<'_> {
         assert_eq!(login(&running.init.endpoint(), second, "right"), SUCCESS);
     }
 
-    /// Runs for longer than the proxy needs to confirm a gap, and longer than the first TTL of a cache-only
-    /// configuration.
+    /// Runs for longer than the proxy needs to confirm a gap in its protection, and longer than the initial TTL of a
+    /// failure in a cache-only configuration.
     fn confirm_guarantees(&self, front: &Endpoint) {
         let directory = self.directory;
         let [phone, locked, reset] = &self.users;
@@ -182,7 +185,7 @@ impl Layout<'_> {
             |dn: &str, password| wait::until_true(self.name, PATIENCE, || login(front, dn, password) == SUCCESS);
         thread::scope(|scope| {
             scope.spawn(|| {
-                // Samba does not count the two previous passwords.
+                // Samba does not count binds with the two previous passwords as failures.
                 for password in ["changed", "changed again", "changed once more"] {
                     (self.set_password)(phone, password);
                 }

@@ -63,7 +63,7 @@ impl Site {
         add_people(&self.slapd, SECOND)
     }
 
-    /// Runs the scenario with the ordinary layout, as modified by `change`.
+    /// Runs the scenario with the ordinary directory setup, as modified by `change`.
     pub(super) fn play<'a>(&'a self, name: &'static str, change: impl FnOnce(&mut Layout<'a>)) -> Running {
         let set_password = |dn: &str, password: &str| {
             self.slapd.modify(dn, &[(Change::Replace, "userPassword", &[password.as_bytes()])])
@@ -101,18 +101,18 @@ fn a_root_dn_without_an_entry_is_reported_and_causes_no_extra_searches() {
 }
 
 #[test]
-fn an_empty_second_database_is_safe() {
+fn accounts_are_reported_as_safe_with_an_empty_second_database() {
     Site::with_second_database("* read").play("empty database", |_| {});
 }
 
 #[test]
-fn a_readable_second_database_is_safe() {
+fn accounts_are_reported_as_safe_with_a_readable_second_database() {
     let site = Site::with_second_database("* read");
     site.play("readable database", |it| it.users = site.partners());
 }
 
 #[test]
-fn a_hidden_database_outside_of_the_base_dns_is_safe() {
+fn accounts_are_reported_as_safe_with_a_hidden_database_outside_of_the_base_dns() {
     let site = Site::with_second_database("* none");
     site.play("excluded database", |it| {
         it.arguments.push(format!("--base-dn={SUFFIX}"));
@@ -142,7 +142,7 @@ fn a_hidden_second_database_is_reported_as_invisible_accounts() {
 }
 
 #[test]
-fn a_second_database_that_denies_searches_with_50_is_reported_as_invisible_accounts() {
+fn a_second_database_that_denies_searches_with_code_50_is_reported_as_invisible_accounts() {
     let site = Site::with_second_database("* auth");
     site.play("denying database", |it| {
         it.users = site.partners();
@@ -174,7 +174,7 @@ fn with_remoteauth(backend: &Slapd) -> Site {
 }
 
 #[test]
-fn remoteauth_is_safe_and_a_response_that_no_rule_matches_is_reported() {
+fn the_remoteauth_overlay_is_reported_as_safe_and_a_rejection_that_no_rule_matches_is_reported() {
     let backend = Slapd::start(&Settings::default());
     let site = with_remoteauth(&backend);
     let running = site.play("remoteauth", |it| it.expected = Expected::Reason("Safe"));
@@ -186,7 +186,7 @@ fn remoteauth_is_safe_and_a_response_that_no_rule_matches_is_reported() {
     assert!((0..10).all(|_| login(&front, &dn, "old") == INVALID_CREDENTIALS));
     assert_eq!((backend.failures(&dn), &*running.reason()), (1, "Safe"));
 
-    // This preset has no rule for the responses of slapd.
+    // The `activeDirectory` preset has no rule that recognizes slapd's rejections.
     let usual = running.init.read("bindproxy.yaml");
     let with_preset = usual.replace("\ncache:\n", "\ncache:\n  verdicts: {preset: activeDirectory}\n");
     running.init.folder.write("bindproxy.yaml", with_preset);

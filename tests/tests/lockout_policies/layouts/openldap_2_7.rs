@@ -1,5 +1,5 @@
-//! OpenLDAP 2.7 names a policy for each account that has one, although no filter matches that value. A script adds it to
-//! the responses of an earlier slapd.
+//! OpenLDAP 2.7 returns a generated `pwdPolicySubentry` for each account that has a policy, although no search filter
+//! matches that value. To simulate this, a script adds the value to the responses of an earlier slapd.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ const OTHER: &str = "cn=other,ou=policies,dc=example,dc=org";
 /// Soft lockout blocks the source long before this many guesses.
 const GUESSES: usize = 100;
 
-/// Names this policy for all accounts except `no-policy`.
+/// Adds this policy DN as `pwdPolicySubentry` to all accounts in search results, except `no-policy`.
 struct Generating(&'static str);
 
 impl Script for Generating {
@@ -53,7 +53,7 @@ fn is_blocked_after_guesses(running: &Running, dn: &str) -> bool {
 }
 
 #[test]
-fn a_default_policy_that_never_locks_exempts_no_account_from_the_configured_one() {
+fn a_default_policy_that_never_locks_exempts_no_account_from_the_proxys_configured_policy() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE"), ("pwdMaxFailure", "0")]);
     let exempt = site.slapd.add_user_with("exempt", "right", &[(REFERENCE, POLICY)]);

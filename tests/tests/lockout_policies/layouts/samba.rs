@@ -16,7 +16,8 @@ use crate::{PASSWORD, PATIENT};
 /// `userAccountControl` of a normal account whose password never expires.
 const NEVER_EXPIRES: &str = "66048";
 
-/// Simulates a controller that hides some accounts, or one that is so new that no account has a failure count there.
+/// Simulates a domain controller that hides some accounts, or one that is so new that no account has a failure count
+/// there.
 enum Controller {
     Hiding(&'static str),
     New,
@@ -62,7 +63,7 @@ fn a_new_controller(samba: &Samba, layout: Layout<'_>) {
 }
 
 #[test]
-fn init_reports_the_true_protection_from_the_default_password_age_to_a_hidden_policy() {
+fn init_reports_the_true_protection_for_each_setup_from_the_default_password_age_to_a_hidden_policy() {
     let (samba, _turn) = with_threshold("3");
     let service_account = &samba.add_user("layout-reader", PASSWORD);
     let url = samba.ldaps().url();

@@ -14,10 +14,11 @@ use serde_json::json;
 use super::fixture::{ALL, Log, briefs, logging_to};
 use crate::search_cache::EVERYTHING;
 
-/// A frozen server stays in use for the whole test.
+/// With these settings, the proxy keeps using a frozen server for the whole test.
 const PATIENT: &str = "requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 300}";
 
-/// Returns when the proxy has processed all that the client has sent: it refuses StartTLS itself while it waits for answers.
+/// Returns when the proxy has processed everything that the client has sent. It detects this by sending StartTLS, which
+/// the proxy itself refuses while requests are outstanding.
 fn wait_until_forwarded(client: &mut Connection) {
     client.send(&request::message(99, &request::extended(request::START_TLS, None)));
     assert_eq!(client.frame().code(), 1);
@@ -99,7 +100,8 @@ fn a_search_that_has_waited_for_an_identical_one_is_logged_once() {
     let search = request::message(2, &crowd::read(&dn, "cn"));
     first.send(&search);
     wait_until_forwarded(&mut first);
-    // The proxy counts the abandon in the same pass in which it looks at the search behind it.
+    // The proxy counts the abandon request in the same pass in which it processes the search that follows it, so the
+    // count shows that the search has arrived.
     let abandons = || proxy.metric("bindproxy_requests_total", &[("op", "abandon")]);
     second.send(&[request::message(3, &request::abandon(77)), search].concat());
     wait::until_true("the second search", PATIENCE, || abandons() == 1.0);
@@ -109,7 +111,8 @@ fn a_search_that_has_waited_for_an_identical_one_is_logged_once() {
     }
     let events = log.after_end_of(proxy);
     let at_directory = slapd.logged(&format!(" SRCH base=\"{dn}\""));
-    // On a slow machine the second search may have given up waiting.
+    // On a slow machine, the second search may have stopped waiting for the identical first one and gone to the
+    // directory.
     let second = if at_directory == 1 { "search 0 search-cache" } else { "search 0 directory" };
     assert_eq!(briefs(&events), ["search 0 directory", second]);
     assert!(events.iter().all(|event| event.summary().entries == Some(1)));
@@ -149,7 +152,7 @@ fn a_reload_changes_what_is_logged_for_open_connections() {
     let mut client = log_in(&proxy.endpoint(), &dn, "right");
     for operations in ["Searches", "", "Writes", "Logins"] {
         proxy.reconfigure(&logging_to(&without, &log.file, "OCSF", operations));
-        // The worker has the new settings when it has served a later connection.
+        // Once the worker thread has served a new connection, it has the new settings.
         proxy.endpoint().connect().who_am_i();
         crowd::search(&mut client, &dn);
         client.ask(&request::delete(&Slapd::dn("nobody")));
@@ -174,7 +177,7 @@ fn repeated_failed_binds_are_only_summarized_even_for_a_locked_account() {
 }
 
 #[test]
-fn check_names_the_operations_that_exist() {
+fn the_check_command_lists_the_valid_values_for_an_unknown_entry_in_audit_operations() {
     let log = Log::new();
     let text = "listeners: [{name: a, address: '127.0.0.1:3389'}]\nupstreams: [{name: a, host: 127.0.0.1}]\n\
                 audit: {output: {stdout: true}, operations: [Logins, Everything]}\n";

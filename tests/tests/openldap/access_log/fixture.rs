@@ -1,4 +1,4 @@
-//! A file of audit events, read in the same way for both schemas.
+//! A file of audit events, read in the same way for the OCSF and ECS schemas.
 
 use std::path::{Path, PathBuf};
 
@@ -53,7 +53,7 @@ impl Log {
 }
 
 impl Event {
-    /// Returns a field that is defined by neither schema.
+    /// Returns a bindproxy-specific field, which neither OCSF nor ECS defines.
     pub(super) fn own(&self, name: &str) -> &Value {
         &self.0.get("unmapped").unwrap_or(&self.0["bindproxy"])[name]
     }
@@ -81,7 +81,7 @@ impl Event {
         }
     }
 
-    /// Returns the action, the result and how it came about, as in `search 0 directory`.
+    /// Returns the action, the result and what produced the answer, as in `search 0 directory`.
     pub(super) fn brief(&self) -> String {
         let Summary { action, result, .. } = self.summary();
         let how = ["answered_by", "unfinished"].map(|name| self.own(name).as_str().map(str::to_owned));

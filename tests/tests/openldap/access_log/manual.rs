@@ -40,7 +40,7 @@ fn masked(mut event: Value) -> Value {
 }
 
 #[test]
-fn the_page_shows_real_output() {
+fn the_access_log_documentation_shows_real_output() {
     packages::require(&["/usr/bin/jq"]);
     let slapd = Slapd::start(&Settings::default());
     let page = page();
@@ -64,7 +64,7 @@ fn the_page_shows_real_output() {
 }
 
 #[test]
-fn the_commands_of_the_page_find_clients_without_tls_and_the_clients_of_an_account() {
+fn the_documented_commands_find_clients_without_tls_and_the_clients_of_an_account() {
     packages::require(&["/usr/bin/jq"]);
     let slapd = Slapd::start(&Settings::default());
     let ([alice, wiki], log) = (["alice", "wiki"].map(|user| slapd.add_user(user, "right")), Log::new());
@@ -86,7 +86,7 @@ fn the_commands_of_the_page_find_clients_without_tls_and_the_clients_of_an_accou
 }
 
 #[test]
-fn start_tls_shows_from_the_next_operation_on() {
+fn the_log_shows_a_connection_as_encrypted_from_the_first_operation_after_start_tls() {
     let slapd = Slapd::shared();
     for format in ["OCSF", "ECS"] {
         let log = Log::new();

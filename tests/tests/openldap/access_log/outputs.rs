@@ -1,4 +1,4 @@
-//! Outputs that fail or stall.
+//! Access log outputs that fail or stall.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -91,7 +91,8 @@ mod slow {
         let proxy = logging_to(&caching(slapd), &log.file, "ECS", ALL).start();
         let mut client = log_in(&proxy.endpoint(), &dn, "right");
         let before = proxy.process().resident_bytes();
-        // If the writer thread first ran after the queue was full, it would make room in the queue again.
+        // Let the log writer thread fill the pipe first. If it first ran after the queue was full, it would make room
+        // in the queue again.
         search(&mut client, 2);
         wait::until_true("the writer's turn", PATIENCE, || rustix::io::ioctl_fionread(&pipe).unwrap() > 32 * 1024);
         search(&mut client, 128);
@@ -130,8 +131,8 @@ mod slow {
         let script = format!("#!/bin/sh\nexec unshare -m sh -c '{mount} && exec \"$0\" \"$@\"' {binary:?} \"$@\"\n");
         std::fs::create_dir(&disk).unwrap();
         std::fs::write(&log.file, script).unwrap();
-        // Let another process write the program. If this test did, a child that another thread forks meanwhile would
-        // keep the file busy.
+        // Let another process copy the executable. If this test wrote it, a child that another thread forks meanwhile
+        // would inherit the open file, and running it would fail as busy.
         process::run(Command::new("install").arg(&log.file).arg(&program));
         let file = disk.join("audit.json");
         let proxy = logging_to(&caching(slapd).program(&program), &file, "OCSF", ALL).start();

@@ -14,12 +14,13 @@ use serde_json::{Value, from_value, to_value};
 
 use super::fixture::{ALL, Event, Log, Summary, logging_to};
 
-/// Every password, written value, compared value and control contains it.
+/// Every password, written value, compared value and control in the test contains this string, which must never be
+/// logged.
 const SECRET: &str = "s3cr3t";
 /// Text that tries to break out of the JSON string, the object, and the line.
 const HOSTILE: &str = "\"},\"forged\":1}\n{\"forged\":\"\u{2028}";
 const ESCAPED: &str = r#""},"forged":1}\0a{"forged":"\e2\80\a8"#;
-/// The control of RFC 4528.
+/// The OID of the assertion control (RFC 4528).
 const ASSERTION: &str = "1.3.6.1.1.12";
 const FIRST_ID: u32 = 1_000;
 const STEPS: usize = 600;
@@ -36,7 +37,8 @@ struct Story {
     current: usize,
     users: [String; 2],
     last_id: u32,
-    /// By message ID, which no two requests share: the client, and what it has seen.
+    /// The expected log entry for each request, with the index of its client. Keyed by message ID, which no two
+    /// requests share.
     expected: BTreeMap<u32, (usize, Summary)>,
 }
 
@@ -132,7 +134,7 @@ impl Story {
                 let by_modify = self.random.random_bool(0.5).then(|| request::replace_password(user, SECRET));
                 ("password-change", user, by_modify.unwrap_or(request::password_modify(None, Some(SECRET), SECRET)))
             }
-            // Longer than the proxy's read buffer.
+            // The value is longer than the proxy's read buffer.
             (7, _) => ("modify", &device, describe(&SECRET.repeat(20_000))),
             _ => ("modify", &device, describe(SECRET)),
         };
@@ -156,7 +158,8 @@ fn assert_fits_schema(Event(event): &Event) {
         Some(3001) => from_value::<ocsf_types::AccountChange>(event.clone()).and_then(to_value),
         Some(3002) => from_value::<ocsf_types::Authentication>(event.clone()).and_then(to_value),
         Some(3004) => from_value::<ocsf_types::EntityManagement>(event.clone()).and_then(to_value),
-        // The unit tests compare the fields below these with ECS.
+        // For ECS, check only the top-level field groups here. Unit tests compare the nested fields with the ECS
+        // schema.
         _ => {
             let groups = ["@timestamp", "event", "source", "user", "network", "observer", "ecs", "bindproxy"];
             Ok(groups.iter().filter_map(|group| Some((*group, event.get(group)?.clone()))).collect::<Value>())
@@ -184,7 +187,8 @@ fn play(format: &str, sharing: &str) {
     let clients = connections.into_iter().map(|connection| Client { connection, who: Some(first.clone()) }).collect();
     let (random, users) = (ChaCha8Rng::seed_from_u64(seed), [first, second]);
     let mut story = Story { random, clients, current: 0, users, last_id: FIRST_ID, expected: BTreeMap::new() };
-    // Few of the seed's resets come from the administrator, who alone may make one.
+    // Start with one password reset by the administrator. Only the administrator may reset passwords, so few of the
+    // random resets succeed.
     story.bind(Some(ADMIN), &request::bind(ADMIN, ADMIN_PASSWORD));
     story.perform("password-reset", &victim, &request::replace_password(&victim, SECRET), &[]);
     for _ in 0..STEPS {

@@ -1,4 +1,4 @@
-//! What `flush` and `check --connect` say about blocks.
+//! What `flush` and `check --connect` say about sources that soft lockout has blocked.
 
 use std::process::Command;
 
@@ -20,7 +20,7 @@ fn flush(proxy: &Proxy, request: &Value) -> Value {
 }
 
 #[test]
-fn a_flush_reports_only_the_block_that_it_ended() {
+fn a_flush_reports_as_unblocked_only_the_source_that_it_unblocked() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("applications", WEBMAIL));
     let front = proxy.endpoint();
@@ -41,7 +41,7 @@ fn a_flush_reports_only_the_block_that_it_ended() {
 }
 
 #[test]
-fn a_flush_reports_an_ended_block_even_if_it_cannot_name_the_user() {
+fn a_flush_reports_an_unblocked_source_even_if_it_cannot_name_the_user() {
     let mut site = Site::start(&Settings::default());
     let files = Scratch::new("blocks");
     let key = files.write("hash.key", "0123456789abcdef0123456789ABCDEF");
@@ -63,7 +63,7 @@ fn a_flush_reports_an_ended_block_even_if_it_cannot_name_the_user() {
 }
 
 #[test]
-fn check_mentions_a_long_block_without_a_warning() {
+fn check_mentions_a_long_block_duration_without_a_warning() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let check = || process::run(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file()));

@@ -32,7 +32,7 @@ impl Host {
         Self { proxy: None, folder, listener: ports::free_address(), admin: ports::free_address() }
     }
 
-    /// Runs `init` of `program`.
+    /// Runs the `init` command of `program`, and returns the host with the resulting files.
     pub(super) fn after_init(slapd: &Slapd) -> Self {
         let host = Self::empty();
         let mut init = Command::new(binary());
@@ -73,7 +73,7 @@ impl Host {
         fs::rename(self.folder.write("edited", text), self.folder.join(FILE)).unwrap();
     }
 
-    /// Replaces `old` in the last file that has it.
+    /// Replaces `old` with `new` in the last configuration file that contains it.
     pub(super) fn replace(&self, old: &str, new: &str) {
         let overrides = fs::read_to_string(self.folder.join(OVERRIDES)).unwrap_or_default();
         if overrides.contains(old) {

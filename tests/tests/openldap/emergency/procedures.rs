@@ -15,7 +15,7 @@ use super::host::Host;
 use super::page::Section;
 
 #[test]
-fn the_procedures_work_with_the_files_that_init_writes() {
+fn the_emergency_procedures_work_with_the_files_that_init_writes() {
     let site = Site::start(&Settings::default());
     follow_all(Host::after_init(&site.slapd), &site, "alice");
 
@@ -62,7 +62,8 @@ fn flush(host: &Host, slapd: &Slapd, user: &str) {
     let dn = Slapd::dn(user);
     for command in ["bindproxy flush alice", "bindproxy flush --all"] {
         let before = slapd.binds(&dn);
-        // The directory's failure count must not be what keeps soft lockout from forwarding the password.
+        // Log in directly to reset the directory's failure count, so that this count is not what keeps soft lockout
+        // from forwarding the password.
         assert_eq!(login(&slapd.endpoint(), &dn, RIGHT), SUCCESS);
         assert_eq!(login(&host.endpoint(), &dn, RIGHT), SUCCESS);
         host.run(&section.quoted(command).replace("alice", user));
@@ -73,7 +74,8 @@ fn flush(host: &Host, slapd: &Slapd, user: &str) {
     }
 }
 
-/// Asserts that a password that the proxy rejects reaches the directory during the bypass, on an existing connection.
+/// Asserts that a password that the proxy rejects reaches the directory while `bindproxy bypass` is active, on an
+/// existing connection.
 fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
     let section = Section::of("cluster-maintenance.md", "Bypassing the protection");
     let [start, end] = section.blocks("sh")[..] else { panic!("the procedure has changed") };
@@ -100,7 +102,7 @@ fn bypass(host: &Host, slapd: &Slapd, dn: &str, password: &str, result: u32) {
     assert_eq!(slapd.binds(dn), before + 2);
 }
 
-/// The replacement is unreachable, so an ordinary reload would wait.
+/// The replacement server is unreachable, so an ordinary reload would leave the change pending.
 fn remove_the_server(host: &Host, slapd: &Slapd, dn: &str) {
     let section = Section::of("operations.md", "Removing a compromised server");
     let [reload] = section.blocks("sh")[..] else { panic!("the procedure has changed") };
@@ -145,7 +147,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_procedures_work_with_each_example() {
+    fn the_emergency_procedures_work_with_each_example_configuration() {
         let site = Site::start(&Settings::default());
         let mut examples = vec!["cluster/base.yaml".to_owned(), "compose/config/bindproxy.yaml".to_owned()];
         for entry in fs::read_dir(repository().join("deploy/examples")).unwrap() {

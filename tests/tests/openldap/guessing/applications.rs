@@ -36,7 +36,7 @@ fn sentence(proxy: &Proxy, dn: &str) -> String {
 }
 
 #[test]
-fn sixteen_pods_of_one_application_get_26_passwords_checked_and_another_one_still_works() {
+fn sixteen_pods_of_one_application_get_only_26_guesses_together_and_another_application_still_works() {
     let site = Site::start(&Settings::default());
     let (configuration, [webmail, wiki]) = naming(site.soft_lockout(""), ["Webmail", "Wiki"]);
     let proxy = start(&configuration);
@@ -45,7 +45,8 @@ fn sixteen_pods_of_one_application_get_26_passwords_checked_and_another_one_stil
         guess_through_pods(front, &in_time, 0..checked - 1);
         assert_eq!(login_from(pod(checked - 1), front, &in_time, RIGHT), 0);
         guess_through_pods(front, &too_late, 0..checked);
-        // This address has sent nothing yet, like a pod after a rollout.
+        // This address is blocked with its application although it has sent nothing yet, like a new pod after a
+        // rollout.
         assert_blocked(&site.slapd, ATTACKER, front, &too_late);
         guess_through_pods(front, &too_late, checked..60);
         assert_eq!(login_from(USER, &wiki, &too_late, RIGHT), at_wiki);
@@ -53,13 +54,13 @@ fn sixteen_pods_of_one_application_get_26_passwords_checked_and_another_one_stil
 }
 
 #[test]
-fn three_typos_over_several_pods_leave_the_last_attempt_to_the_user() {
+fn three_typos_over_several_pods_leave_the_last_attempt_before_a_lockout_to_the_user() {
     let site = Site::start(&Settings::default());
     let (configuration, [webmail]) = naming(site.soft_lockout(""), ["Webmail"]);
     let proxy = start(&configuration);
     let unnamed = proxy.endpoint();
-    // All the ways in which three binds can be spread over pods. If sources are addresses, a new pod uses the last
-    // attempt.
+    // All the ways in which three binds can be spread over pods. If each address is a separate source, a new pod uses
+    // up the last attempt that soft lockout forwards.
     let spreads = [([0, 0, 0], 0), ([0, 1, 0], 0), ([0, 1, 1], 0), ([0, 0, 1], 49), ([0, 1, 2], 49)];
     let mut users = Vec::new();
     for (pods, by_address) in spreads {
@@ -147,7 +148,7 @@ fn without_a_named_application_one_phone_through_12_pods_is_one_device_and_one_r
 }
 
 #[test]
-fn the_page_and_the_sprays_name_the_application_and_audit_events_keep_each_address() {
+fn the_status_page_and_spray_reports_name_the_application_and_audit_events_keep_each_address() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("audit");
     let address = ports::free_address();
@@ -196,7 +197,7 @@ fn many_listeners_give_no_more_guesses_than_many_addresses() {
 }
 
 #[test]
-fn a_reload_names_open_connections_and_a_new_name_lifts_a_block_for_a_few_guesses() {
+fn a_reload_renames_the_application_of_open_connections_which_unblocks_it_for_a_few_guesses() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

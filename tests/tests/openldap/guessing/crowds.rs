@@ -1,5 +1,5 @@
-//! For an account that never blocks a source, the known-good password does not wait. So a burst of guesses must not
-//! queue, or that password would overtake them.
+//! For an account at which soft lockout never blocks a source, the password that last worked is forwarded without
+//! waiting. So a burst of guesses must not be queued, or that password would overtake them.
 
 use bindproxy_tests::guessing::{RIGHT, Site, USER, login_from, start};
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
@@ -10,7 +10,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use super::overtaking::{guesses_and_the_right_password, send_at_once};
 use super::unlockable::WRITTEN_POLICY;
 
-/// Returns the result of the right password, which comes last.
+/// Sends `guesses` incorrect passwords and then the correct one, and returns the result of the correct one.
 pub(super) fn right_password_after(guesses: usize, proxy: &Proxy, dn: &str) -> u32 {
     let mut clients = send_at_once(proxy, dn, &guesses_and_the_right_password(guesses));
     clients.iter_mut().map(|client| client.frame().code()).last().unwrap()
@@ -25,13 +25,13 @@ fn site_with_hidden_account() -> (Site, Proxy, String) {
 }
 
 #[test]
-fn the_last_of_300_binds_finds_an_account_locked_that_the_service_account_cannot_see() {
+fn a_burst_of_300_binds_locks_an_account_hidden_from_the_proxy_before_the_correct_password_arrives() {
     let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(299, &proxy, &dn), site.slapd.locked(&dn)), (49, true));
 }
 
 #[test]
-fn twenty_incorrect_passwords_at_once_do_not_lock_a_hidden_account() {
+fn twenty_incorrect_passwords_at_once_do_not_lock_an_account_that_the_proxy_cannot_read() {
     let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(20, &proxy, &dn), site.slapd.locked(&dn)), (0, false));
 }
@@ -54,7 +54,7 @@ fn twenty_incorrect_passwords_do_not_lock_an_account_while_the_service_account_f
     assert!(proxy.metric("bindproxy_unprotected_attempts_total", &[("reason", "unreadable")]) > 0.0);
 }
 
-/// `{SASL}` needs root.
+/// These tests use slapd's `{SASL}` pass-through authentication, which needs root.
 mod slow {
     use bindproxy_tests::request::Change;
     use bindproxy_tests::saslauthd;
@@ -64,7 +64,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_last_of_300_binds_finds_the_account_locked_by_its_password_backend() {
+    fn a_burst_of_300_binds_locks_the_account_in_its_password_backend_before_the_correct_one_arrives() {
         let (files, mut failures) = (Scratch::new("saslauthd"), 0);
         saslauthd::start(&files.join("mux"), move |password| {
             let is_accepted = failures < 5 && password == RIGHT.as_bytes();

@@ -59,7 +59,7 @@ fn spellings(user: &str) -> Vec<String> {
     spellings
 }
 
-/// An account's record keeps only 32 names. The last spellings are not used for any guess.
+/// The proxy records only 32 names for an account. The test uses the last spellings for no guess.
 #[test]
 fn all_spellings_of_a_name_share_one_guess_limit() {
     let site = Site::start(&Settings::default());
@@ -113,7 +113,7 @@ fn the_login_of_the_status_page_has_the_same_guess_limit() {
 }
 
 #[test]
-fn a_flood_of_other_names_evicts_neither_the_guess_count_nor_the_block() {
+fn a_flood_of_other_names_evicts_neither_an_accounts_guess_count_nor_its_blocked_source() {
     const NAMES: usize = 500;
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("").section("cache", "maxEntries: 50, firstTTLSeconds: 900"));

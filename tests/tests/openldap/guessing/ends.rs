@@ -1,4 +1,5 @@
-//! What ends a block, and what does not. `every_directory` covers the flush, and a password change at the directory.
+//! What unblocks a source that soft lockout has blocked, and what does not. The `every_directory` suite covers the
+//! flush, and a password change at the directory.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::every_directory::pasted_names::run;
 
 #[test]
-fn the_block_ends_when_the_lockout_would_have_ended() {
+fn a_source_is_unblocked_when_the_prevented_lockout_would_have_ended() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockoutDuration", "4")]);
     let proxy = start(&site.soft_lockout(""));
@@ -20,7 +21,7 @@ fn the_block_ends_when_the_lockout_would_have_ended() {
 }
 
 #[test]
-fn a_password_change_through_the_proxy_ends_the_block_at_the_next_read() {
+fn a_password_change_through_the_proxy_unblocks_the_source_at_the_next_account_read() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -35,7 +36,7 @@ fn a_password_change_through_the_proxy_ends_the_block_at_the_next_read() {
 }
 
 #[test]
-fn a_reload_that_removes_the_guess_limit_ends_all_blocks() {
+fn a_reload_that_removes_the_guess_limit_unblocks_all_sources() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();

@@ -1,4 +1,4 @@
-//! The proxy knows Alice's password, but has never found her account.
+//! The proxy knows Alice's correct password, but has never read her account from the directory.
 
 use std::time::Duration;
 
@@ -76,7 +76,7 @@ fn reads_alice_or_bob(request: &Request) -> bool {
 }
 
 #[test]
-fn while_reads_hang_the_user_logs_in_after_a_few_guesses_but_a_burst_locks_the_account() {
+fn while_account_reads_hang_the_user_logs_in_after_a_few_guesses_but_a_burst_locks_the_account() {
     let site = Site::start(&Settings::default());
     let files = Scratch::new("moved-up");
     let held = Hold::new(reads_alice_or_bob);
@@ -114,12 +114,13 @@ mod slow {
             passwords.insert(place, RIGHT.to_owned());
             let before = unprotected_guesses(&proxy);
             assert_all_are_refused(&proxy, &Slapd::dn(user), &passwords);
-            // On a busy machine the read may be late.
+            // On a busy machine the account read may be late. The account is then locked, and the proxy must count the
+            // guesses as unprotected.
             assert_eq!(site.slapd.locked(&Slapd::dn(user)), unprotected_guesses(&proxy) > before);
         }
     }
 
-    /// A name without an account is read again after a minute.
+    /// If the proxy finds no account for a name, it looks for one again after a minute.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn an_account_is_protected_after_the_access_rule_that_hid_it_is_fixed() {
@@ -137,7 +138,7 @@ mod slow {
 
         held.begin();
         let clients = send_at_once(&proxy, &alice, &guesses(60));
-        // The only worker has seen all guesses when it has answered a later bind.
+        // Once the only worker thread has answered a later bind, it has seen all guesses.
         site.add_known_account("colleague", &proxy.endpoint());
         held.release();
         assert!(clients.into_iter().all(|mut client| client.frame().code() == INVALID_CREDENTIALS));

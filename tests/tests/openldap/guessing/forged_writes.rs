@@ -13,7 +13,7 @@ use crate::transaction::Transaction;
 /// An address book, to which the colleague may write.
 const BOOK: &str = "ou=book,ou=people,dc=example,dc=org";
 
-/// Writes to the entry of this user, or seems to.
+/// A function that writes to the entry of the given user, or only appears to the proxy to do so.
 type Write = fn(&Slapd, &Endpoint, &str);
 
 fn unlock(user: &str) -> Vec<u8> {
@@ -23,7 +23,7 @@ fn unlock(user: &str) -> Vec<u8> {
 fn under_the_id_of_an_abandoned_search(front: &Endpoint, write: &[u8]) {
     let search = request::search("", Scope::Base, &request::present("objectClass"), &["1.1"], 0);
     let mut client = front.connect();
-    // slapd may stop the search before it has answered, so try a few times.
+    // slapd may stop an abandoned search before it has answered, so try a few times.
     for id in (1..20).step_by(2) {
         client.send(&request::message(id, &search));
         std::thread::yield_now();
@@ -73,7 +73,8 @@ fn site() -> Site {
     site
 }
 
-/// Writes before every second guess. If a write reset the count, it would never reach a prevented lockout.
+/// Sends guesses, and calls `write` after every two. If a write reset the proxy's guess count, the count would never
+/// reach the point at which the directory would have locked the account.
 fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, write: Write) {
     for first in (0..guesses).step_by(2) {
         guess(front, &Slapd::dn(user), first..first + 2);
@@ -99,7 +100,7 @@ fn no_write_renews_the_guess_limit_or_ends_a_block() {
 }
 
 #[test]
-fn after_an_unlock_a_block_lasts_until_a_flush() {
+fn after_an_unlock_a_source_stays_blocked_until_a_flush() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -113,7 +114,7 @@ fn after_an_unlock_a_block_lasts_until_a_flush() {
 }
 
 #[test]
-fn only_a_flush_and_no_write_gives_a_hidden_account_another_attempt() {
+fn only_a_flush_and_no_write_gives_an_account_that_the_proxy_cannot_read_another_attempt() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

@@ -1,4 +1,4 @@
-//! How many passwords are checked, which sources are then blocked, and what load a blocked source puts on the
+//! How many passwords an attacker can test, which sources are then blocked, and what load a blocked source puts on the
 //! directory.
 
 use std::net::Ipv4Addr;
@@ -9,9 +9,10 @@ use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::Stopwatch;
 
-/// Two are forwarded, four more would have locked the account, and half of the 40 extra guesses follow.
+/// Of the 26 guesses, two are forwarded, four more would have locked the account, and the other 20 are half of the 40
+/// extra guesses.
 #[test]
-fn one_address_gets_26_passwords_checked() {
+fn one_address_can_test_26_passwords_before_it_is_blocked() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -22,9 +23,10 @@ fn one_address_gets_26_passwords_checked() {
     assert_blocked(&site.slapd, ATTACKER, &front, &too_late);
 }
 
-/// Otherwise, a phone that polls would renew the attacker's guess limit every minute.
+/// If the user's logins renewed the guess limit, a phone that polls every minute would keep renewing it for the
+/// attacker.
 #[test]
-fn logins_of_the_user_do_not_renew_the_extra_guesses() {
+fn logins_of_the_user_do_not_renew_the_attackers_guess_limit() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -69,7 +71,7 @@ fn without_extra_guesses_all_sources_are_blocked_one_failure_after_the_threshold
 }
 
 #[test]
-fn ten_thousand_binds_of_a_blocked_source_cause_one_read_per_check_seconds() {
+fn ten_thousand_binds_of_a_blocked_source_cause_one_account_read_per_check_seconds_interval() {
     const CHECK_SECONDS: u64 = 2;
     const CONNECTIONS: usize = 4;
     const BINDS: usize = 10_000;

@@ -1,7 +1,7 @@
 //! Many incorrect passwords block no source if they are not an attack, or if they would not lock the account without
 //! the proxy.
 //!
-//! All of them come from the address from which the user logs in, as they do behind a mail server.
+//! All the incorrect passwords come from the address from which the user logs in, as they do behind a mail server.
 
 use bindproxy_tests::guessing::{ATTACKER, RIGHT, Site, guess, login_from, start, try_twice};
 use bindproxy_tests::request::Change;
@@ -11,7 +11,7 @@ use bindproxy_tests::slapd::{SUFFIX, Settings};
 const STRICTEST: &str = "extraGuesses: 0";
 
 #[test]
-fn twenty_devices_with_an_old_token_each_cause_no_block() {
+fn twenty_devices_that_each_send_a_different_old_password_block_no_source() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -27,7 +27,7 @@ fn twenty_devices_with_an_old_token_each_cause_no_block() {
 }
 
 #[test]
-fn one_time_codes_with_some_typos_cause_no_block() {
+fn one_time_codes_with_some_typos_block_no_source() {
     // The secret and its codes are from RFC 4226 appendix D.
     const SECRET: &[u8] = b"12345678901234567890";
     const CODES: [u32; 10] = [755_224, 287_082, 359_152, 969_429, 338_314, 254_676, 287_922, 162_583, 399_871, 520_489];
@@ -58,7 +58,7 @@ fn one_time_codes_with_some_typos_cause_no_block() {
 }
 
 #[test]
-fn four_guesses_between_logins_cause_no_block_even_if_the_logins_bypass_the_proxy() {
+fn four_guesses_between_logins_block_no_source_even_if_the_logins_bypass_the_proxy() {
     let site = Site::start(&Settings::default());
     for (setting, fields, guesses) in [("default", "", 64), ("strictest", STRICTEST, 16)] {
         let proxy = start(&site.soft_lockout(fields));

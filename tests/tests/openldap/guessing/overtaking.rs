@@ -18,7 +18,8 @@ pub(super) fn send_at_once(proxy: &Proxy, dn: &str, passwords: &[String]) -> Vec
     let before = accepted();
     let mut clients: Vec<_> = passwords.iter().map(|_| proxy.endpoint().connect_from(ATTACKER)).collect();
     wait::until_true("the connections", PATIENCE, || accepted() >= before + clients.len() as f64);
-    // A session that has not started yet would read its bind before the sessions that already wait for theirs.
+    // Wait until the proxy has started all sessions. A session that starts late would read its bind ahead of the
+    // sessions that are already waiting for theirs, which would change the order.
     wait::until_true("the sessions to start", PATIENCE, || proxy.process().is_asleep());
     for (client, password) in clients.iter_mut().zip(passwords) {
         client.send(&request::message(1, &request::bind(dn, password)));
@@ -46,7 +47,7 @@ fn the_correct_password_sent_last_of_600_concurrent_binds_does_not_log_in() {
 }
 
 #[test]
-fn a_listener_in_shadow_mode_neither_waits_nor_blocks() {
+fn a_listener_in_shadow_mode_neither_delays_binds_nor_blocks_sources() {
     let site = Site::start(&Settings::default());
     let held = Hold::new(|request| request.login().is_some_and(|(_, password)| password.starts_with("guess")));
     let directory = Front::before(site.slapd.endpoint(), held.clone());
@@ -59,7 +60,7 @@ fn a_listener_in_shadow_mode_neither_waits_nor_blocks() {
 
     let mut clients = send_at_once(&proxy, &dn, &guesses_and_the_right_password(4));
     held.wait_for(1);
-    // The only worker has seen all five binds when it has answered a later one.
+    // Once the only worker thread has answered a later bind, it has seen all five earlier ones.
     assert_eq!(login_from(ATTACKER, &front, &colleague, RIGHT), 0);
     assert_eq!(login_from(ATTACKER, &shadow, &dn, RIGHT), 0, "while the guesses are not counted");
     assert_eq!(site.slapd.binds(&dn), 2, "the right password still waits at the other listener");

@@ -21,7 +21,7 @@ fn spray_and_try(front: &Endpoint, dn: &str, password: &str) -> Frame {
     attacker.ask_with(&request::bind(dn, password), &[request::control(PASSWORD_POLICY, false, None)])
 }
 
-/// Sprays wrong passwords and then the right one at an account that has logged in, and returns its DN.
+/// Sprays wrong passwords and then the right one at an account that has logged in, and returns the account's DN.
 fn sprayed_passwords_do_not_log_in(site: &Site, front: &Endpoint) -> String {
     let dn = site.add_known_account("alice", front);
     for number in 0..SPRAYED_GUESSES {
@@ -78,7 +78,7 @@ fn at_a_locked_account_a_sprayed_right_password_gets_the_same_answer_as_a_wrong_
 }
 
 #[test]
-fn guesses_at_an_unresolved_name_that_has_logged_in_eventually_reach_the_directory() {
+fn guesses_at_a_name_that_has_logged_in_but_has_no_readable_account_eventually_reach_the_directory() {
     let hidden = format!("to dn.base={} by anonymous auth by * none", Slapd::dn("hidden"));
     let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };
     let site = Site::start(&settings);

@@ -1,4 +1,5 @@
-//! The guess count and the block survive a restart with a state file, and a rotation of the hashing key.
+//! An account's guess count and its blocked sources survive a restart with a state file, and a rotation of the hashing
+//! key.
 
 use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -50,7 +51,8 @@ fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
     guess(&front, &counted, 0..15);
     guess(&front, &blocked, 0..GUESSES);
     guess(&front, &idle, 0..GUESSES);
-    // The user's login makes the password known-good under the current key, so only the block can reject it.
+    // The user's login caches the password as correct under the current hashing key. So if the attacker's bind with it
+    // is rejected, the reason must be the blocked source.
     let only_the_user_logs_in = |dn: &str| {
         assert_blocked(&site.slapd, ATTACKER, &front, dn);
         assert_eq!(login_from(USER, &front, dn, RIGHT), 0, "{dn}");

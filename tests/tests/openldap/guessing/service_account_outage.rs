@@ -49,7 +49,8 @@ impl Outage {
         Self { proxy: start(&configuration), site, alice, _files: files }
     }
 
-    /// The restart ends the connections on which the service account has logged in before.
+    /// Begins the outage of the service account. The restart ends the connections on which that account is already
+    /// logged in.
     fn begin(&mut self) {
         let service_account = Slapd::dn("reader");
         front::replace(&mut self.site.slapd.admin(), &service_account, &[("pwdAccountLockedTime", "000001010000Z")]);
@@ -79,7 +80,7 @@ impl Outage {
 }
 
 #[test]
-fn a_reset_through_the_proxy_lets_the_user_in() {
+fn a_password_reset_through_the_proxy_lets_the_user_in() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
@@ -90,7 +91,7 @@ fn a_reset_through_the_proxy_lets_the_user_in() {
 }
 
 #[test]
-fn explain_advises_the_flush_that_lets_the_user_in_after_a_reset_elsewhere() {
+fn explain_advises_the_flush_that_lets_the_user_in_after_a_password_reset_that_bypassed_the_proxy() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     outage.begin();
@@ -108,7 +109,7 @@ fn explain_advises_the_flush_that_lets_the_user_in_after_a_reset_elsewhere() {
 }
 
 #[test]
-fn a_reset_does_not_end_a_block_and_explain_reports_the_block() {
+fn a_password_reset_does_not_unblock_a_source_and_explain_reports_the_block() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     assert_eq!(outage.login(RIGHT), 0);
     guess(&outage.proxy.endpoint(), &outage.alice, 0..30);
@@ -133,7 +134,7 @@ fn repeated_unlocks_and_a_phone_with_an_old_password_do_not_lock_the_account() {
 }
 
 #[test]
-fn the_last_of_300_binds_finds_the_account_locked_during_the_outage() {
+fn a_burst_of_300_binds_during_the_outage_locks_the_account_before_the_correct_password_arrives() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     outage.begin();
     assert_eq!(outage.login(RIGHT), 0);
@@ -142,7 +143,7 @@ fn the_last_of_300_binds_finds_the_account_locked_during_the_outage() {
     assert!(outage.site.slapd.locked(&outage.alice));
 }
 
-/// The proxy takes ten seconds to read the policies again.
+/// These tests are slow, because the proxy takes ten seconds to read the lockout policies again.
 mod slow {
     use super::*;
 
@@ -167,7 +168,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_read_that_fails_before_the_policies_are_known_leaves_the_account_protected() {
+    fn an_account_read_that_fails_before_the_policies_are_known_leaves_the_account_protected() {
         let mut outage = Outage::prepare(None);
         assert_eq!([RIGHT, "typing error"].map(|password| outage.login(password)), [0, 49]);
         outage.begin();

@@ -1,5 +1,5 @@
-//! If the directory may never lock an account, an attacker must not be able to halt an application by guessing at that
-//! account. So no source is blocked for it. Instead, the proxy stops throttling, and the directory decides.
+//! If an account's policy may be one that never locks, an attacker must not be able to halt an application by guessing
+//! at that account. So no source is blocked for it. Instead, the proxy stops throttling, and the directory decides.
 
 use std::net::Ipv4Addr;
 
@@ -14,7 +14,8 @@ pub(super) const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, locko
 /// The maximum number of passwords that the proxy throttles: four until the directory would have locked, and half of
 /// the extra guesses.
 const THROTTLED: usize = 24;
-/// How many of 100 guesses remain after the throttled ones and the two of the failure budget.
+/// How many of 100 guesses reach the directory unprotected, after the two that soft lockout forwards and the ones that
+/// it throttles.
 const UNPROTECTED: f64 = 74.0;
 
 /// Starts a site with a policy that never locks, and returns the DN of that policy too.
@@ -35,8 +36,8 @@ pub(super) fn exempt(site: &Site, dn: &str, policy: &str) {
     site.slapd.modify(dn, &[(Change::Add, "pwdPolicySubentry", &[policy.as_bytes()])]);
 }
 
-/// Guesses from one address and then from many. Before and after each round, the service logs in from the attacker's
-/// address. Returns how many of the guesses did not reach the directory.
+/// Guesses from one address and then from many. Before and after each round, the account's own service logs in from the
+/// attacker's address. Returns how many of the guesses did not reach the directory.
 fn guesses_do_not_block(site: &Site, front: &Endpoint, name: &str, password: &str) -> usize {
     const EACH: u8 = 50;
     assert_eq!(login_from(ATTACKER, front, name, password), 0);
@@ -61,7 +62,7 @@ fn guesses_never_block_the_root_dn() {
 }
 
 #[test]
-fn guesses_never_block_an_exempt_account() {
+fn guesses_never_block_an_account_whose_own_policy_never_locks() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let cases = [("plain", site.soft_lockout(""), 0, 0.0), ("written", written, THROTTLED, UNPROTECTED)];
@@ -78,7 +79,7 @@ fn guesses_never_block_an_exempt_account() {
 /// The account's password may be checked by a backend that locks, as with `{SASL}`, and the configured policy describes
 /// that backend.
 #[test]
-fn an_exempt_account_has_the_failure_budget_of_the_configured_policy() {
+fn soft_lockout_limits_an_account_whose_own_policy_never_locks_by_the_configured_policy() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
@@ -89,7 +90,7 @@ fn an_exempt_account_has_the_failure_budget_of_the_configured_policy() {
 }
 
 #[test]
-fn exempting_an_account_ends_its_block() {
+fn giving_an_account_a_policy_that_never_locks_unblocks_its_sources() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let written = site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY);
     let proxies = [start(&site.soft_lockout("")), start(&written)];
@@ -106,7 +107,8 @@ fn exempting_an_account_ends_its_block() {
     }
 }
 
-/// Such a default policy does not exempt an individual account, so the configured policy applies.
+/// A default policy that never locks does not exempt an individual account from soft lockout, so the proxy's configured
+/// policy applies.
 #[test]
 fn a_default_policy_that_never_locks_keeps_the_guess_limit_of_the_configured_policy() {
     let site = Site::start(&Settings::default());

@@ -1,4 +1,5 @@
-//! `join` rejects anything but a complete invitation, and then writes nothing.
+//! `bindproxy cluster join` rejects anything but a complete invitation (the archive that `cluster invite` writes), and
+//! then writes nothing.
 
 use std::fs;
 use std::process::Command;
@@ -52,7 +53,7 @@ fn data_that_is_not_an_invitation_is_rejected() {
 }
 
 #[test]
-fn an_archive_from_tar_is_accepted_only_with_the_same_contents() {
+fn an_invitation_repacked_with_tar_is_accepted_only_if_its_contents_are_unchanged() {
     let whole = invitation();
     Host::empty().joined(&repacked(&whole, "tar -cf ../new *"));
     let outside = Scratch::new("outside");

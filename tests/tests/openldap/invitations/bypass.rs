@@ -17,9 +17,10 @@ fn is_forwarded(host: &Host, slapd: &Slapd, dn: &str) -> bool {
 }
 
 #[test]
-fn every_member_applies_a_bypass_even_after_a_restart_or_a_rejected_reload() {
+fn every_member_applies_the_bypass_command_even_after_a_restart_or_a_rejected_reload() {
     let slapd = Slapd::start(&Settings::default());
-    // The bypass locks Alice's account, and a locked account is handled differently.
+    // Use two accounts, because the old password locks Alice's account during the bypass, and a locked account is
+    // handled differently.
     let [alice, bob] = ["alice", "bob"].map(|name| slapd.add_user(name, "right"));
     // A failure right after a password change is cached only briefly.
     std::thread::sleep(std::time::Duration::from_secs(3));

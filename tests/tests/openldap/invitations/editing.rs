@@ -1,4 +1,4 @@
-//! What `invite` does to the first host's files.
+//! What `bindproxy cluster invite` does to the files of the inviting host.
 
 use std::fs::{self, Permissions};
 use std::net::TcpListener;
@@ -29,7 +29,7 @@ fn try_invite(first: &Host, second: &Host) -> (i32, String) {
 }
 
 #[test]
-fn invite_adds_the_section_and_a_hashing_key_in_every_yaml_style_and_loses_no_text() {
+fn invite_adds_the_cluster_section_and_a_hashing_key_in_every_yaml_style_and_loses_no_text() {
     let json = r#"{"listeners": [{"name": "a", "address": "127.0.0.1:3389"}], "upstreams": [{"name": "b", "host": "localhost"}]"#;
     let indented: String = BLOCK.lines().map(|line| format!("    {line}\n")).collect();
     for text in [
@@ -69,7 +69,7 @@ fn invite_adds_the_section_and_a_hashing_key_in_every_yaml_style_and_loses_no_te
 }
 
 #[test]
-fn invite_replaces_a_null_value() {
+fn invite_replaces_a_null_value_in_the_configuration_file() {
     let first = with(format!("{BLOCK}cluster: ~  # later\ncache:\n  keyFile: null\n"));
     first.invite(&Host::empty());
     assert!(first.config().cluster.is_some() && first.read(FILE).contains("  # later\n"));
@@ -88,7 +88,7 @@ fn a_utf_16_file_stays_utf_16() {
 }
 
 #[test]
-fn invite_keeps_the_symlink_owner_and_mode_and_does_not_store_the_ca_key() {
+fn invite_keeps_the_configuration_files_symlink_owner_and_mode_and_does_not_store_the_ca_key() {
     let first = Host::empty();
     let elsewhere = Scratch::new("elsewhere");
     let target = elsewhere.write("real.yaml", BLOCK);
@@ -120,7 +120,7 @@ fn inviting_again_changes_no_file_and_gives_the_same_invitation() {
 }
 
 #[test]
-fn a_file_that_cannot_be_edited_is_unchanged_and_the_printed_section_works() {
+fn a_configuration_that_invite_cannot_edit_is_unchanged_and_the_printed_cluster_section_works() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let second = Host::empty();
     let before = first.read(FILE);
@@ -191,7 +191,8 @@ fn secrets_reach_neither_a_terminal_nor_a_readable_file_and_a_closed_pipe_is_a_f
     assert!(first.invite_command(&second).stdout(redirected).output().unwrap().status.success());
     assert_eq!(first.mode("out"), 0o600);
 
-    // Unlike a pipe, a socket that is shut down stays so while another test's child process holds a copy of it.
+    // Use a socket rather than a pipe. A socket that is shut down stays closed even while another test's child process
+    // holds a copy of it.
     let (ours, _theirs) = std::os::unix::net::UnixStream::pair().unwrap();
     ours.shutdown(std::net::Shutdown::Write).unwrap();
     let output = first.invite_command(&second).stdout(std::os::fd::OwnedFd::from(ours)).output().unwrap();

@@ -20,7 +20,8 @@ pub(super) struct Running {
 }
 
 impl Host {
-    /// Joins, and then gives this host its own ports for clients and metrics, because all hosts share one machine.
+    /// Joins the inviter's cluster, and then gives this host its own ports for clients and metrics, because all hosts
+    /// share one machine.
     fn join_beside(&self, inviter: &Self) -> String {
         let steps = self.joined(&inviter.invite(self));
         let mut text = self.read(FILE);
@@ -110,7 +111,7 @@ fn an_old_password_costs_one_failure_with_two_members_and_with_a_third_that_join
 }
 
 #[test]
-fn a_cluster_created_by_the_script_can_invite_a_member_without_sending_the_ca_key() {
+fn a_cluster_created_by_the_example_certificate_script_can_invite_a_member_without_sending_the_ca_key() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/examples/cluster/certificates.sh");
     process::run(Command::new(script).arg(first.folder.path()).env("CLUSTER", "corp"));

@@ -1,4 +1,4 @@
-//! What `join` installs and reports.
+//! What `bindproxy cluster join` installs on the new host, and what it reports.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};

@@ -1,4 +1,4 @@
-//! Members keep track of each other, compare their settings, and keep their counts.
+//! Members keep track of each other, compare their settings, and keep their statistics.
 
 use bindproxy::codec::code::INVALID_CREDENTIALS;
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -10,7 +10,7 @@ use super::{FAULT, FILE, Host, assert_in_order};
 const PROBLEM: &str = "bindproxy_cluster_member_problem";
 
 #[test]
-fn soft_lockout_missing_on_one_host_is_reported_and_no_host_counts_as_safe() {
+fn soft_lockout_missing_on_one_host_is_reported_and_no_host_reports_accounts_as_safe() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let [a, b] = hosts(&slapd, "directory: {}\n");
@@ -33,7 +33,7 @@ fn soft_lockout_missing_on_one_host_is_reported_and_no_host_counts_as_safe() {
 }
 
 #[test]
-fn a_host_that_lists_only_itself_does_not_wait_for_previously_seen_members() {
+fn a_host_whose_member_list_has_only_itself_does_not_wait_for_previously_seen_members() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
         host.edit(&format!(", \"{}\"]", b.cluster), "]");
@@ -47,7 +47,7 @@ fn a_host_that_lists_only_itself_does_not_wait_for_previously_seen_members() {
 }
 
 #[test]
-fn hosts_that_each_have_their_own_new_key_are_reported() {
+fn hosts_that_each_generated_a_different_new_key_are_reported() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
         host.folder.write("old.key", &host.files()["hash.key"]);
@@ -59,7 +59,7 @@ fn hosts_that_each_have_their_own_new_key_are_reported() {
 }
 
 #[test]
-fn the_cluster_keeps_working_after_the_listed_hosts_are_gone() {
+fn the_cluster_keeps_working_after_the_hosts_listed_in_its_configuration_are_gone() {
     let [a, b, c, d] = hosts(Slapd::shared(), "");
     let [first, second, third, _fourth] = start_all([&a, &b, &c, &d]);
     assert_eq!((c.warnings(), d.warnings()), (vec![], vec![]));
@@ -93,7 +93,7 @@ fn the_cluster_keeps_working_after_the_listed_hosts_are_gone() {
 }
 
 #[test]
-fn an_invitation_names_the_members_that_are_not_listed() {
+fn an_invitation_names_the_members_that_the_configuration_does_not_list() {
     let [a, b, c] = hosts(Slapd::shared(), "");
     let [first, second, third] = start_all([&a, &b, &c]);
     c.must("status");
@@ -113,7 +113,8 @@ fn a_host_from_an_old_backup_is_reported_on_both_sides_until_it_is_updated() {
     slapd.add_user("alice", "right");
     let [a, b] = hosts(&slapd, "directory: {}\n");
     let backup = b.files();
-    // This replaces the certificate without a command that the other host could have missed.
+    // Recreate the cluster from a standalone configuration. This replaces the cluster certificate without a rotation
+    // command that the other host could have missed.
     let standalone = a.read(FILE).split("# Written by").next().unwrap().to_owned();
     a.folder.write(FILE, standalone);
     for name in ["cluster-ca.crt", "cluster.crt", "cluster.key"] {
@@ -139,7 +140,7 @@ fn a_host_from_an_old_backup_is_reported_on_both_sides_until_it_is_updated() {
 }
 
 #[test]
-fn counts_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
+fn statistics_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
     let slapd = Slapd::start(&Settings::default());
     let alice = slapd.add_user("alice", "right");
     let fail = |host: &Host, times| (0..times).for_each(|_| assert_eq!(host.login(&alice, "old"), INVALID_CREDENTIALS));
@@ -171,7 +172,7 @@ fn counts_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
         let format = time::format_description::well_known::Rfc3339;
         time::OffsetDateTime::parse(date.as_str().unwrap(), &format).unwrap().unix_timestamp()
     };
-    // Ages travel between the members, and are rounded to seconds.
+    // Members exchange the start time of the statistics as an age, which is rounded to seconds.
     assert!((seconds(&b.api("report")["countedSince"]) - seconds(&since)).abs() <= 1);
     first.stop();
     a.restore(&backup);
@@ -179,7 +180,7 @@ fn counts_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
     a.wait_for_peers(1.0);
     assert_eq!([&a, &b].map(counted), [7, 7]);
 
-    // Both members leave at once, so that neither may find a member to hand its counts over to.
+    // Both members leave at once, so that neither may find a member to hand its statistics over to.
     fail(&a, 1);
     assert_eq!([&a, &b].map(counted), [8, 8]);
     std::thread::scope(|scope| {
@@ -188,7 +189,7 @@ fn counts_survive_adding_a_host_and_stopping_all_hosts_and_are_never_doubled() {
     let [first, second] = start_all([&a, &b]);
     assert_eq!([&a, &b].map(counted), [8, 8]);
 
-    // Containers without a volume are replaced one at a time.
+    // Simulate containers that have no volume, and are replaced one at a time.
     let mut replacements = Vec::new();
     for (host, member) in [(&a, first), (&b, second)] {
         member.stop();
@@ -206,7 +207,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn an_update_from_the_previous_release_shows_no_warning_and_a_bypass_names_old_members() {
+    fn an_update_from_the_previous_release_shows_no_warning_and_the_bypass_command_names_old_members() {
         let [a, b, c] = hosts(Slapd::shared(), "");
         let all = [&a, &b, &c];
         let release = releases::previous().binary();

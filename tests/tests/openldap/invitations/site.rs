@@ -15,7 +15,8 @@ use super::{FILE, Host};
 
 const FILES: &str = "bindproxy.yaml:own.yaml";
 
-/// Returns the hosts `a`, `b`, and so on. The first has invited the others, and only the first two are listed.
+/// Returns the hosts `a`, `b`, and so on. The first has invited the others, and only the first two are listed in the
+/// configuration.
 pub(super) fn hosts<const COUNT: usize>(slapd: &Slapd, more: &str) -> [Host; COUNT] {
     let hosts: [Host; COUNT] =
         std::array::from_fn(|number| if number == 0 { Host::in_front_of(slapd, more) } else { Host::empty() });

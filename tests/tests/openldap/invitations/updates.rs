@@ -1,4 +1,4 @@
-//! `bindproxy cluster join --update`, and the rotations that it distributes.
+//! `bindproxy cluster join --update`, and the key and certificate rotations that it distributes.
 
 use std::process::Command;
 
@@ -32,7 +32,7 @@ fn a_local_change_on_the_updated_host_is_kept_or_reported_but_never_silently_ove
     );
     assert_in_order(&b.try_update(&a, " --overwrite").1, &["updated  section cache", "updated  section logging"]);
 
-    // Any host can make the next change, but a host that has missed a change cannot undo it.
+    // Any host can make the next configuration change, but a host that has missed a change cannot undo it.
     let backup = a.files();
     b.edit("ttlSeconds: 1000", "ttlSeconds: 1200");
     assert!(a.update(&b).starts_with("updated  section cache\n"));
@@ -121,7 +121,7 @@ fn a_rejected_reload_restores_the_files_and_a_required_restart_is_reported() {
 }
 
 #[test]
-fn a_rotation_waits_for_every_member_and_an_old_password_fails_once_throughout() {
+fn a_key_or_certificate_rotation_waits_for_every_member_and_an_old_password_fails_once_throughout() {
     let slapd = Slapd::start(&Settings::default());
     let [a, b, c] = hosts(&slapd, "");
     let [_first, _second, third] = start_all([&a, &b, &c]);
@@ -130,7 +130,7 @@ fn a_rotation_waits_for_every_member_and_an_old_password_fails_once_throughout()
     let mut try_old_passwords = |first: &Host| {
         users.push(slapd.add_user(&format!("user{}", users.len()), "right"));
         assert_eq!(first.login(users.last().unwrap(), "old"), INVALID_CREDENTIALS);
-        // A flush returns when the others have everything that this member has sent.
+        // A flush returns only when the other members have received everything that this member has sent.
         first.must("flush nobody");
         for (host, user) in [&a, &b, &c].into_iter().flat_map(|host| users.iter().map(move |user| (host, user))) {
             assert_eq!((host.login(user, "old"), slapd.binds(user)), (INVALID_CREDENTIALS, 1), "{user}");

@@ -1,4 +1,5 @@
-//! Each connection of a pool sends a request that cannot share a connection.
+//! Each connection in an application's pool sends a request that the proxy cannot send over a shared directory
+//! connection.
 
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::pool::{self, Answer, End, SUCCESS};
@@ -17,9 +18,9 @@ const POLICY_HINTS: &str = "1.2.840.113556.1.4.2239";
 /// An OID below the enterprise number that RFC 5612 reserves for examples.
 const UNKNOWN: &str = "1.3.6.1.4.1.32473.1";
 
-/// Asserts the end and the number of entries of each answer to `requests`, which every connection sends twice.
+/// Every connection of the pool sends `requests` twice. Asserts how each answer ends, and how many entries it has.
 fn each_connection(requests: impl Fn(&Slapd, &mut Connection) -> Vec<Answer> + Sync, expected: &[(End, usize)]) {
-    // slapd keeps half as many views as it has threads.
+    // slapd keeps half as many virtual list views open as it has threads.
     let settings = Settings { global: "threads 64\nauthz-policy to", ..fixture::settings() };
     let answers = as_directly(&settings, "", |slapd, front| {
         let dn = slapd.add_user_with("application", "right", &[("authzTo", &represented())]);
@@ -55,7 +56,7 @@ fn each_pooled_connection_can_sort() {
 }
 
 #[test]
-fn each_pooled_connection_can_use_a_view() {
+fn each_pooled_connection_can_use_a_virtual_list_view() {
     let controls = [request::sort("cn", true), request::view(3, 5)];
     each_connection(|_, connection| vec![pool::ask(connection, &list(), &controls)], &[(SUCCESS, 5)]);
 }
@@ -66,7 +67,7 @@ fn write_in_transaction(slapd: &Slapd, connection: &mut Connection) -> Answer {
     answer
 }
 
-/// The identifier of slapd's transactions is empty.
+/// slapd's transaction identifier is an empty string.
 #[test]
 fn each_pooled_connection_can_commit_a_transaction() {
     let commit = ber::sequence(&[&ber::octets("")]);
@@ -93,7 +94,7 @@ fn each_pooled_connection_can_use_proxied_authorization() {
     );
 }
 
-/// slapd knows none of these controls.
+/// slapd supports none of the controls that are passed as `oid`.
 fn with_control(operation: &[u8], oid: &str, entries: usize) {
     let value = ber::sequence(&[&ber::integer(2, 1)]);
     let controls = [false, true].map(|critical| [request::control(oid, critical, Some(&value))]);

@@ -1,4 +1,4 @@
-//! The directory of these tests, and the comparison with it.
+//! The slapd of the connection pool tests, and helpers that compare results with and without the proxy.
 
 use std::fmt::Debug;
 

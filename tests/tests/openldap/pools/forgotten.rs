@@ -1,4 +1,4 @@
-//! A load balancer in front of the directory forgets idle connections, and tells neither side.
+//! A load balancer in front of the directory silently drops idle connections, and tells neither side.
 
 mod slow {
     use std::thread;
@@ -24,7 +24,7 @@ mod slow {
             let proxy = fixture::proxy(&balancer.endpoint(), "");
             let front = proxy.endpoint();
             let mut clients = [(); 4].map(|()| front.connect());
-            // Leaves idle connections at the proxy.
+            // Leave some idle directory connections in the proxy's pool.
             [(); 4].map(|()| crowd::log_in(&front, &dn, "right")).into_iter().for_each(pool::unbind);
             for idle_periods in 0..3 {
                 if idle_periods > 0 {

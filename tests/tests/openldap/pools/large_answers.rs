@@ -23,7 +23,8 @@ fn with_photos() -> &'static Slapd {
 #[derive(Clone, Copy)]
 enum Reader {
     Fast,
-    /// Begins to read after a second, and waits for a search of each other connection ten times.
+    /// Starts reading only after a second. Ten times during the read, it pauses until every other connection has
+    /// completed a search.
     Slow,
 }
 
@@ -52,7 +53,8 @@ fn read(pool: &mut [Connection], place: usize, reader: Reader, count: usize) -> 
     [vec![large, pool::who_am_i(connection)], answers].concat()
 }
 
-/// A session shares only connections that are not older than it, so the first and the last one of a pool differ.
+/// A session shares only directory connections that are not older than itself, so the first and the last connection of
+/// an application's pool behave differently. Both are tested.
 fn photos_are_read_whole(policy: &str, open: fn(&Endpoint) -> Vec<Connection>) {
     let slapd = with_photos();
     let readers = [(0, Reader::Slow), (POOL - 1, Reader::Fast), (POOL - 2, Reader::Slow), (1, Reader::Fast)];
@@ -105,7 +107,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_client_that_shares_reads_a_large_answer_whole() {
+    fn a_client_on_a_shared_connection_reads_a_large_answer_whole() {
         photos_are_read_whole(SAME_CREDENTIALS, logged_in);
     }
 }

@@ -1,4 +1,4 @@
-//! slapd takes 16 MiB from a client that has logged in.
+//! slapd accepts requests of up to 16 MiB from a client that has logged in.
 
 use bindproxy_tests::crowd;
 use bindproxy_tests::pool::{self, SUCCESS};
@@ -59,15 +59,16 @@ mod slow {
         send_at_once(40, "tellClientAddress: Always");
     }
 
-    /// The entry does not exist, so slapd has little to do but read.
+    /// The requests target an entry that does not exist, so slapd has little to do but read them.
     fn send_at_once(clients: u64, policy: &str) {
-        // The bound that the manual states.
+        // The limit on the proxy's memory use that the manual states.
         let bound = clients * (96 << 10) + 3 * (32 << 20);
         let slapd = Slapd::start(&Settings::default());
         let dn = slapd.add_user("application", "right");
         let message = request::message(2, &photo(&format!("cn=missing,ou=scratch,{SUFFIX}"), JUST_UNDER_16_MIB));
         let send = |mut connection: Connection| {
-            // A server that has closed the connection may have said why.
+            // Ignore a failed write. A server that has closed the connection may first have sent an answer that says
+            // why.
             let _closed = connection.try_send(&message);
             connection.frame()
         };

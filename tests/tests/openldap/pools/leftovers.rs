@@ -1,5 +1,5 @@
-//! Short-lived clients leave a view or a sorted list unfinished. slapd keeps it until the connection ends, and has room
-//! for only a few.
+//! Short-lived clients leave a virtual list view or a sorted search unfinished. slapd keeps its state until the
+//! connection ends, and has room for only a few.
 
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::pool::{self, Answer};
@@ -33,22 +33,22 @@ fn first_sorted_page(connection: &mut Connection) -> Answer {
 }
 
 #[test]
-fn unfinished_views_do_not_keep_later_clients_from_using_views() {
+fn unfinished_virtual_list_views_do_not_keep_later_clients_from_opening_their_own() {
     fourteen_clients("", true, view, pool::unbind);
 }
 
 #[test]
-fn an_unfinished_view_blocks_nobody_without_sharing() {
+fn an_unfinished_virtual_list_view_blocks_no_client_without_connection_sharing() {
     fourteen_clients("sharing: {mode: Off}", true, view, pool::unbind);
 }
 
 #[test]
-fn an_unfinished_view_of_an_anonymous_client_blocks_nobody() {
+fn an_unfinished_virtual_list_view_of_an_anonymous_client_blocks_no_other_client() {
     fourteen_clients("", false, view, pool::unbind);
 }
 
 #[test]
-fn an_unfinished_view_blocks_nobody_after_a_close_without_an_unbind() {
+fn an_unfinished_virtual_list_view_blocks_no_client_after_a_close_without_an_unbind() {
     fourteen_clients("", true, view, |mut connection| {
         connection.half_close();
         connection.frames_to_end();
@@ -56,7 +56,7 @@ fn an_unfinished_view_blocks_nobody_after_a_close_without_an_unbind() {
 }
 
 #[test]
-fn an_unfinished_view_blocks_nobody_after_its_client_binds_again_and_leaves() {
+fn an_unfinished_virtual_list_view_blocks_no_client_after_its_client_binds_again_and_leaves() {
     fourteen_clients("", true, view, |mut connection| {
         assert_eq!(connection.bind("", ""), 0);
         pool::unbind(connection);

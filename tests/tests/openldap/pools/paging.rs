@@ -28,7 +28,7 @@ mod slow {
 
     use super::*;
 
-    /// A person looks at the first page for a while, and then other people open the list.
+    /// Simulates a user who looks at the first page of results for a while, as other users run the same search.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn a_paged_search_survives_a_pause_of_32_seconds() {

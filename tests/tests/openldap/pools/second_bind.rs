@@ -1,4 +1,5 @@
-//! A connection adds an account and logs in as it. Of two equal servers, only the one that it talks to knows that yet.
+//! A client adds an account and then logs in as it on the same connection. Of two equally preferred servers, only the
+//! one that the client is connected to has the account yet.
 
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::pool::{self, End};
@@ -6,7 +7,8 @@ use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::slapd::{ADMIN, ADMIN_PASSWORD, Settings, Slapd};
 use bindproxy_tests::{crowd, request};
 
-/// `between` returns the binds between the two steps for the new account's DN, and `codes` are their results.
+/// Adds an account and then logs in as it. `between` takes the new account's DN and returns the binds to send between
+/// these two steps. `codes` are their expected results.
 fn finds_its_new_account(between: fn(&str) -> Vec<Vec<u8>>, codes: &[u32]) {
     let [alone, first, second] = [(); 3].map(|()| Slapd::start(&Settings::default()));
     let proxy = Configuration::default()

@@ -30,7 +30,7 @@ fn assert_sorts_and_pages_as_directly(slapd: &Slapd, pool: &mut [Connection]) {
     pool::assert_same(|| sort_and_page(&mut direct), || sort_and_page(pool));
 }
 
-/// Returns slapd's number of the connection on which a search of each client arrives.
+/// Returns, for each client, slapd's number for the connection on which that client's search arrives.
 fn connections_of(slapd: &Slapd, label: &str, clients: &mut [Connection]) -> Vec<String> {
     let bases: Vec<String> = (0..clients.len()).map(|number| Slapd::dn(&format!("{label}-{number}"))).collect();
     clients.iter_mut().zip(&bases).for_each(|(client, base)| assert_eq!(crowd::search(client, base), 32));
@@ -48,7 +48,7 @@ fn wait_until_about_40_are_open(slapd: &Slapd) {
 }
 
 #[test]
-fn only_the_largest_group_shares_connections_and_only_as_far_as_needed() {
+fn only_the_account_with_the_most_clients_shares_connections_and_only_as_far_as_needed() {
     let slapd = Slapd::start(&fixture::settings());
     let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let mut small = pool_of(&slapd, &proxy.endpoint(), "small", 10);
@@ -67,9 +67,10 @@ fn only_the_largest_group_shares_connections_and_only_as_far_as_needed() {
     wait::until_true("the end of sharing", PATIENCE, || is_sharing(&proxy) == 0.0);
 }
 
-/// The sessions that have paged are spread among the others, so the test cannot pass merely because of their age.
+/// The sessions that have run a paged search are opened in between the others, so the test cannot pass merely because
+/// of their age.
 #[test]
-fn a_session_that_has_paged_is_the_last_to_share() {
+fn a_session_that_has_run_a_paged_search_is_the_last_to_be_moved_to_a_shared_connection() {
     let slapd = Slapd::start(&fixture::settings());
     let proxy = fixture::proxy(&slapd.endpoint(), ABOVE_40);
     let front = proxy.endpoint();

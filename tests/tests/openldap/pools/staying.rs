@@ -46,11 +46,12 @@ fn an_idle_pool_is_notified_when_the_directory_restarts() {
 }
 
 #[test]
-fn an_idle_pool_that_shares_is_notified_when_the_directory_restarts() {
+fn an_idle_pool_on_shared_connections_is_notified_when_the_directory_restarts() {
     a_restart_is_told_to_all("mode: SameCredentials");
 }
 
-/// The program is linked statically in a release, so no library can make its clock run faster.
+/// This test waits in real time. A release build is linked statically, so no preloaded library can make its clock run
+/// faster.
 #[test]
 #[ignore = "waits for 15 minutes: make test ARGS='--test openldap -- --ignored idle_for_15_minutes'"]
 fn a_pool_stays_logged_in_and_idle_for_15_minutes() {

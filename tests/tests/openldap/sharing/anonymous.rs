@@ -53,7 +53,7 @@ fn every_client_gets_its_own_answers() {
 
 /// Cookies of paged searches belong to a connection (RFC 2696).
 #[test]
-fn paged_searches_are_complete() {
+fn paged_searches_of_anonymous_clients_that_share_connections_return_all_entries() {
     let slapd = Slapd::shared();
     let users: Vec<String> = (0..30).map(|user| format!("page-{user}")).collect();
     users.iter().for_each(|uid| drop(slapd.add_user(uid, "right")));
@@ -64,13 +64,13 @@ fn paged_searches_are_complete() {
         let search = request::search(PEOPLE, Scope::One, &request::present("uid"), &["uid"], 0);
         loop {
             let page = request::control(PAGED_RESULTS, true, Some(&request::page(7, &cookie)));
-            // A search that can be shared comes before the page.
+            // Send an ordinary search, which can use a shared connection, just before the paged search.
             client.send(&[request::message(1, &entry("page-0")), request::message_with(2, &search, &[page])].concat());
             let mut answers: Vec<Frame> = Vec::new();
             while answers.iter().filter(|answer| answer.is_final()).count() < 2 {
                 answers.push(client.frame());
             }
-            // On a connection of its own, slapd may answer both at the same time.
+            // Once the client has a dedicated connection, slapd may interleave the answers to both searches.
             let page: Vec<&Frame> = answers.iter().filter(|answer| answer.message_id() == 2).collect();
             let done = page.last().unwrap();
             assert_eq!(done.code(), 0, "{done:?}");
@@ -108,7 +108,7 @@ fn idle_anonymous_clients_survive_a_restart_of_the_directory() {
 
 /// RFC 2696: the next page must be asked for on the connection of the first.
 #[test]
-fn a_paged_search_keeps_its_connection_for_a_moment() {
+fn a_paged_search_briefly_keeps_its_directory_connection_although_another_client_waits_for_it() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("behind-pages", "right");
     let policy = "maxConnections: 1, connectTimeoutSeconds: 60";
@@ -124,7 +124,8 @@ fn a_paged_search_keeps_its_connection_for_a_moment() {
     assert_eq!(slapd.binds(&dn), 1);
 }
 
-/// Returns a client that shares the only connection of its proxy, and that makes further clients share it.
+/// Returns the first client that uses the proxy's only directory connection in shared mode. Later clients then share
+/// that connection.
 fn first_to_share(proxy: &Proxy) -> Connection {
     let mut clients = [(); 2].map(|()| proxy.endpoint().connect());
     clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, SUFFIX), 0));
@@ -160,7 +161,8 @@ fn a_hostile_client_cannot_end_the_connection_of_others() {
             searches.push(damaged);
         }
     }
-    // A client whose connection is lost may wait for the proxy's next probe, so many send at once.
+    // A client whose directory connection is lost may have to wait until the proxy next probes the server, so send many
+    // searches at once.
     for some in searches.chunks(80) {
         thread::scope(|scope| {
             for damaged in some {

@@ -1,4 +1,4 @@
-//! Many clients need few connections, and each stays who it is.
+//! Many clients share a few directory connections, and each client keeps its own identity.
 
 use bindproxy_tests::crowd::{self, eager_proxy, log_in};
 use bindproxy_tests::ldap::Connection;
@@ -12,9 +12,9 @@ fn patient_proxy(slapd: &Slapd) -> Proxy {
     Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", policy).argument("--workers=2").start()
 }
 
-/// The clients arrive faster than they would normally start sharing.
+/// The clients arrive faster than the delay after which sessions normally start to share connections.
 #[test]
-fn a_shortage_of_connections_makes_clients_share_at_once() {
+fn a_shortage_of_directory_connections_makes_clients_share_them_without_the_usual_delay() {
     let slapd = Slapd::shared();
     let [dn, other] = ["hurried", "unhurried"].map(|uid| slapd.add_user(uid, "right"));
     for mode in ["WhenNeeded", "SameCredentials"] {
@@ -23,7 +23,7 @@ fn a_shortage_of_connections_makes_clients_share_at_once() {
         let configuration = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &policy);
         let proxy = configuration.argument("--workers=1").start();
         let mut clients: Vec<_> = (0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")).collect();
-        // Another account takes the last connection that clients may keep.
+        // A client of another account takes the last directory connection that clients may keep for themselves.
         let mut last = log_in(&proxy.endpoint(), &other, "right");
         clients.extend((0..20).map(|_| log_in(&proxy.endpoint(), &dn, "right")));
         clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}"), "{mode}"));
@@ -78,7 +78,7 @@ fn a_wrong_password_ends_the_login_of_its_client_only() {
     let dn = slapd.add_user("shared-wrong", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 1);
     let mut clients = crowd::sharing(&proxy, &dn, "right", 10);
-    // The directory refuses the first client, and the cache the second.
+    // The directory rejects the first client's bind, and the proxy's cache rejects the second's.
     for mut stale in clients.split_off(8) {
         (0..20).for_each(|_| assert_eq!(stale.bind(&dn, "wrong"), 49));
         assert_eq!(stale.who_am_i(), "");
@@ -120,7 +120,7 @@ mod slow {
             let log = slapd.log();
             log.matches(" ACCEPT from ").count() - log.matches(" closed").count() <= 20
         });
-        // All at once, which is far more than may be in flight.
+        // Send all requests at once, which is far more than the shared connections may have in flight.
         let who = request::message(9, &request::extended(request::WHO_AM_I, None));
         clients.iter_mut().for_each(|client| client.send(&who));
         for client in &mut clients {

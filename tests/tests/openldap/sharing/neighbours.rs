@@ -12,7 +12,7 @@ use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 #[test]
-fn a_persistent_search_works_alongside_100_sharing_clients() {
+fn a_persistent_search_works_alongside_100_clients_that_share_connections() {
     let slapd = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
     let dn = slapd.add_user("mail", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
@@ -28,7 +28,7 @@ fn a_persistent_search_works_alongside_100_sharing_clients() {
 }
 
 #[test]
-fn the_last_shared_connection_of_a_group_is_not_dedicated_to_one_client() {
+fn the_last_shared_connection_of_an_accounts_sessions_is_not_dedicated_to_one_client() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-controls", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);
@@ -48,7 +48,7 @@ fn the_last_shared_connection_of_a_group_is_not_dedicated_to_one_client() {
 mod slow {
     use super::*;
 
-    /// Returns a directory whose people are 50 MB, an account, and the search for all of them.
+    /// Returns a directory with 50 MB of user entries, an account, and the search for all those entries.
     fn fifty_megabytes() -> (Slapd, String, Vec<u8>) {
         let text = "x".repeat(20_000);
         let entry =
@@ -82,7 +82,8 @@ mod slow {
                     cut_off(&proxy) == 1.0
                 });
             } else {
-                // Longer than a client at the limit may keep others waiting.
+                // Keep searching for longer than a client with a full backlog of unread answers may keep other clients
+                // waiting.
                 let watch = Stopwatch::start();
                 while !watch.has_reached(Duration::from_secs(4)) {
                     assert_eq!(crowd::search(&mut neighbour, &dn), 0);
@@ -104,14 +105,14 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn anonymous_listings_do_not_wait_for_each_other() {
+    fn large_searches_of_anonymous_clients_do_not_wait_for_each_other() {
         let (slapd, dn, everything) = fifty_megabytes();
         let proxy = Configuration::in_front_of(&slapd.endpoint()).argument("--workers=1").start();
         let mut clients: Vec<Connection> = (0..10).map(|_| proxy.endpoint().connect()).collect();
         clients.iter_mut().for_each(|client| assert_eq!(crowd::search(client, &dn), 0));
         assert!(proxy.metric("bindproxy_shared_sessions", &[]) > 0.0);
         clients[6..].iter_mut().for_each(|client| client.send(&everything));
-        // Each is read only after the ones before it have ended.
+        // Read each client's results only after those of the clients before it have ended.
         clients[6..].iter_mut().for_each(|client| assert_eq!(entries_before_result(client), 2_500));
     }
 

@@ -51,7 +51,8 @@ fn a_lost_connection_closes_the_clients_that_wait_on_it_and_a_restart_all_client
     clients.extend(idle);
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
 
-    // The last client must not go on with a connection that was bound before it.
+    // Cut the connection of the client that logged in last. That client must not continue on a connection that was
+    // bound before its own login.
     network.cut(port_of_bind(&slapd, &dn, 0));
     assert_disconnected(&mut clients.pop().unwrap());
     clients.iter_mut().for_each(|client| assert_eq!(client.who_am_i(), format!("dn:{dn}")));
@@ -99,7 +100,7 @@ fn sessions_leave_a_removed_server_without_clients_noticing() {
 }
 
 #[test]
-fn the_shared_connection_of_an_idle_group_is_kept_alive() {
+fn the_shared_connection_of_an_accounts_idle_sessions_is_kept_alive() {
     let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let policy = "idleTimeoutSeconds: 1, sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}";

@@ -6,7 +6,7 @@ use bindproxy_tests::slapd::{Settings, Slapd};
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
 fn differential() {
-    // With slapd's default limit, the views of the direct and the proxied side would compete for room.
+    // With slapd's default limit, the virtual list views of the direct and the proxied clients would compete for room.
     let settings = Settings { sorts: true, most_views: Some(1000), ..Settings::default() };
     compare(Server::Own(&mut Slapd::start(&settings)));
 }

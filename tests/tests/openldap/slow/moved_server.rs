@@ -25,7 +25,7 @@ struct Site {
     _files: Scratch,
 }
 
-/// Lets the directory appear at a new address, which DNS has at once.
+/// Moves the directory to a new address, and updates DNS immediately.
 fn move_server(names: &Names) -> Forwarder {
     move_to(names, Slapd::shared().endpoint().socket_address())
 }
@@ -70,7 +70,7 @@ impl Site {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn logins_follow_the_server_long_before_the_cached_answer_expires() {
+fn logins_follow_a_moved_server_long_before_the_cached_dns_answer_expires() {
     for (user, swallows) in [("moved-refusing", false), ("moved-swallowing", true)] {
         let site = Site::start(user);
         site.server.set(State::Refused);
@@ -83,7 +83,7 @@ fn logins_follow_the_server_long_before_the_cached_answer_expires() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_restart_while_the_name_server_is_silent_keeps_the_cached_answer() {
+fn a_restart_while_the_name_server_is_silent_keeps_the_cached_dns_answer() {
     let site = Site::start("restarted-in-silence");
     site.names.set_manner(Manner::Silent);
     site.server.set(State::Refused);

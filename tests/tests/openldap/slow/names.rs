@@ -1,4 +1,5 @@
-//! The proxy finds its upstream wherever the C library finds it. `getent hosts` with the same files is the oracle.
+//! The proxy resolves its upstream's host name whenever the C library can. The tests compare it with `getent hosts`,
+//! using the same files.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -18,11 +19,11 @@ const FULL: &str = "dc.corp.test";
 struct Site {
     slapd: Slapd,
     user: String,
-    /// The placeholder for each name server's address in a file.
+    /// The name servers, each with the placeholder that stands for its address in the resolver files.
     servers: Vec<(&'static str, Ipv4Addr, Option<Names>)>,
 }
 
-/// The files of one machine.
+/// The name resolution files in `/etc` of one simulated machine.
 struct Etc {
     resolv_conf: PathBuf,
     hosts: PathBuf,
@@ -124,13 +125,14 @@ fn a_login_works_where_the_c_library_finds_the_directory() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn changed_files_need_no_restart() {
+fn changes_to_resolv_conf_and_hosts_need_no_restart() {
     let site = Site::start();
     for (resolv_conf, hosts) in [("nameserver GOOD\n", ""), ("nameserver PUBLIC\n", "DIRECTORY dc.corp.test\n")] {
         let etc = site.etc("nameserver PUBLIC\n", "");
         let proxy = site.proxy(&etc, FULL);
         assert_eq!((site.c_library_finds(&etc, FULL), site.logs_in(&proxy)), (false, false));
-        // In place, because the files are mounted, and without a moment in which no name server is listed.
+        // Overwrite the files in place, because they are mounted. There must be no moment in which no name server is
+        // listed.
         for (path, text) in [(&etc.resolv_conf, resolv_conf), (&etc.hosts, hosts)] {
             let file = std::fs::OpenOptions::new().write(true).open(path).unwrap();
             std::os::unix::fs::FileExt::write_all_at(&file, format!("{:80}\n", site.filled(text)).as_bytes(), 0)

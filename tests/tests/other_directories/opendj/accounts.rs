@@ -1,4 +1,5 @@
-//! The guarantees about accounts, at a server that shows the service account only what the printed ACI allows.
+//! Tests the account protection guarantees on a server that shows the service account only what the ACI printed by
+//! `check --connect` allows.
 
 use std::process::Command;
 use std::sync::LazyLock;
@@ -30,7 +31,7 @@ static CLOSED: LazyLock<OpenDj> = LazyLock::new(|| {
 });
 static SITE: LazyLock<Site<'_>> = LazyLock::new(|| Site::new(&CLOSED, "reader"));
 
-/// The attempts span several of the short TTLs.
+/// Sends the password repeatedly, for long enough that several of the short cache TTLs expire.
 fn let_phone_try(front: &Endpoint, dn: &str, password: &str) {
     for _ in 0..12 {
         assert_eq!(login_from(ATTACKER, front, dn, password), 49);
@@ -54,7 +55,7 @@ fn the_printed_aci_and_a_configured_policy_are_enough_to_protect_accounts() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn an_old_password_costs_one_failure_also_while_the_account_is_disabled() {
+fn an_old_password_costs_one_failure_even_while_the_account_is_disabled() {
     let proxies = [SITE.directory_alone(), SITE.soft_lockout()].map(|it| start(&it.section("cache", SHORT_TTLS)));
     let play = |front: &Endpoint, user: &str, is_disabled: &str| {
         let dn = SITE.add_known_account(user, front);

@@ -1,4 +1,4 @@
-//! More accounts than OpenDJ searches for an ordinary client.
+//! A directory with more accounts than OpenDJ's search limits allow for an ordinary client.
 
 use bindproxy_tests::guessing::{RIGHT, guess};
 use bindproxy_tests::opendj::OpenDj;

@@ -15,7 +15,7 @@ use bindproxy_tests::opendj::OpenDj;
 
 use crate::directory::{self, Directory, PASSWORD};
 
-/// Its global ACIs are the defaults.
+/// An OpenDJ server with the default global ACIs.
 static SERVER: LazyLock<OpenDj> = LazyLock::new(|| {
     let server = OpenDj::start();
     for user in directory::users() {

@@ -1,4 +1,4 @@
-//! An account under another policy than the default is protected, or reported.
+//! An account with a password policy other than the default is either protected, or reported as unprotected.
 //!
 //! The proxies see the policies of all accounts, so these tests must run one at a time.
 
@@ -82,7 +82,7 @@ fn an_expired_password_is_explained() {
     assert_eq!(login_from(USER, &proxy.endpoint(), &dn, RIGHT), 0);
 }
 
-/// The server passes the binds on to another account of its own.
+/// OpenDJ's pass-through authentication checks the binds against another account on the same server.
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
 fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
@@ -116,7 +116,7 @@ fn guesses_do_not_lock_the_account_behind_pass_through_authentication() {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn fast_guesses_do_not_block_the_application_of_an_exempt_account() {
+fn fast_guesses_do_not_block_the_application_of_an_account_whose_policy_never_locks() {
     let site = Site::new(&SERVER, "reader-of-exemption");
     let dn = SERVER.add_user("exempt-service", RIGHT, &[(ASSIGNED, &SERVER.add_policy("Exempt", &[]))]);
     let policy = format!("{WRITTEN_POLICY}, coversHidden: true");

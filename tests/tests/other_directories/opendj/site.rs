@@ -14,7 +14,7 @@ use bindproxy_tests::{process, reading};
 pub const WRITTEN_POLICY: &str = "maxFailures: 5, windowSeconds: 0, lockoutSeconds: 0";
 pub const SHORT_TTLS: &str = "firstTTLSeconds: 1, ttlSeconds: 1, maxTTLSeconds: 1";
 
-/// Waits until no password change counts as recent, and no proxy relies on an earlier read.
+/// Waits until no password change counts as recent, and no proxy relies on an earlier account read.
 pub fn settle() {
     sleep(Duration::from_millis(3_200));
 }
@@ -41,7 +41,8 @@ impl<'s> Site<'s> {
         site
     }
 
-    /// Adds `directory` to a configuration that has its upstreams.
+    /// Adds the `directory` section, which enables account state tracking, to a configuration that already has its
+    /// upstreams.
     pub fn reading(&self, upstreams: Configuration) -> Configuration {
         let fields =
             format!("bindDN: '{}', passwordFile: {}", self.service_account, self.files.join("password").display());

@@ -19,7 +19,7 @@ fn a_name_that_is_not_a_full_dn_has_no_account() {
 }
 
 #[test]
-fn no_unknown_password_is_sent_if_the_account_read_fails_with_another_result_1() {
+fn no_unknown_password_is_forwarded_if_the_account_read_fails_with_an_unexpected_operations_error() {
     let site = Site::of_windows();
     let dn = site.samba.add_user("broken-entry", RIGHT);
     let configuration = site.reading(site.hosts(&[(0, "")])).section("softLockout", "reserve: 2");
@@ -30,7 +30,7 @@ fn no_unknown_password_is_sent_if_the_account_read_fails_with_another_result_1()
 }
 
 #[test]
-fn a_restricted_account_is_no_reason_for_a_warning_but_an_unknown_code_is() {
+fn a_rejection_of_a_restricted_account_causes_no_warning_but_an_unknown_sub_code_does() {
     const WARNING: &str = "a response that matches no rule";
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "")]), "");

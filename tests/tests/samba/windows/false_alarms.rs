@@ -1,4 +1,5 @@
-//! A domain trust and a controller that is down count as neither safe nor at risk, and do not hide another risk.
+//! With a domain trust, or a controller that is down, the proxy reports accounts as neither safe nor at risk. Neither
+//! case may hide another risk.
 
 use bindproxy_tests::domain::TRUSTED_PASSWORD;
 use bindproxy_tests::forwarder::State;
@@ -17,8 +18,9 @@ fn with_written_policy(site: &Site, threshold: u32) -> Configuration {
     site.protecting(site.hosts(&[(0, ""), (1, "priority: 1")]), "").section("lockoutPolicy", &policy)
 }
 
-/// Both gauges are 0 before the first policy discovery too. So the domain begins with a threshold of 1, which must be a
-/// risk, and then gets one of 5, which must end it. The reload starts the second discovery.
+/// The "safe" and "at risk" gauges are both 0 before the first policy discovery, as they are in the state that is
+/// tested. To tell the two apart, the domain begins with a lockout threshold of 1, which must be reported as a risk,
+/// and then gets one of 5, which must end that risk. The reload starts the second discovery.
 fn start_unconfirmed(site: &Site) -> Proxy {
     site.domain.windows().shown_threshold = Some(1);
     let proxy = with_written_policy(site, 6).start();
@@ -32,7 +34,7 @@ fn start_unconfirmed(site: &Site) -> Proxy {
 }
 
 #[test]
-fn a_domain_trust_is_not_confirmed_as_safe_and_an_old_password_there_costs_one_failure() {
+fn accounts_of_a_trusted_domain_are_not_confirmed_as_safe_and_an_old_password_costs_one_failure() {
     let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     let proxy = start_unconfirmed(&site);
@@ -57,7 +59,7 @@ fn a_domain_trust_is_not_confirmed_as_safe_and_an_old_password_there_costs_one_f
 }
 
 #[test]
-fn a_trust_does_not_hide_a_read_only_controller() {
+fn a_domain_trust_does_not_hide_the_risk_from_a_read_only_controller() {
     let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     site.domain.windows().is_read_only = true;
@@ -69,7 +71,7 @@ fn a_trust_does_not_hide_a_read_only_controller() {
 }
 
 #[test]
-fn a_controller_that_is_down_is_not_confirmed_as_safe() {
+fn accounts_are_not_confirmed_as_safe_while_a_controller_is_down() {
     let site = Site::of_windows();
     for state in [State::Refused, State::Reset] {
         site.links[1].set(state);
@@ -81,7 +83,7 @@ fn a_controller_that_is_down_is_not_confirmed_as_safe() {
 }
 
 #[test]
-fn a_controller_that_accepts_binds_and_cannot_be_read_is_at_risk() {
+fn accounts_are_reported_at_risk_if_a_controller_accepts_binds_but_its_accounts_cannot_be_read() {
     let site = Site::of_windows();
     site.domain.windows().broken_base = Some(DOMAIN.to_owned());
     with_written_policy(&site, 5).start().wait_for_gauge(AT_RISK, &[], 1.0);

@@ -15,7 +15,7 @@ use super::site::{RIGHT, Site};
 
 const NOT_SEEN: &str = "failures on other domain controllers are not included";
 
-/// Adds an account for which only the controller at this place still shows failures, one short of a lock.
+/// Adds an account for which only the controller with the index `place` still shows failures, one short of a lockout.
 fn add_account_with_old_counter(site: &Site, user: &str, place: usize) -> String {
     let dn = site.add_failed_account(user, place, 4);
     assert!(site.domain.log_on(0, &dn, RIGHT));
@@ -33,7 +33,7 @@ fn explain_and_log_in(site: &Site, proxy: &Proxy, dn: &str) -> (bool, String) {
 }
 
 #[test]
-fn the_old_failure_count_of_a_spare_controller_throttles_nothing() {
+fn the_old_failure_count_of_a_standby_controller_throttles_nothing() {
     let site = Site::of_windows();
     let proxies =
         [site.start(site.by_guide(), ""), site.start(site.by_example("weight: 100"), "strategy: LeastConnections")];
@@ -50,7 +50,7 @@ fn the_old_failure_count_of_a_spare_controller_throttles_nothing() {
 }
 
 #[test]
-fn the_failure_count_of_a_preferred_controller_decides_not_that_of_the_pdc_emulator() {
+fn throttling_follows_the_failure_count_of_the_preferred_controller_not_of_the_pdc_emulator() {
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, "priority: 1"), (1, "")]), "");
     assert!(explain_and_log_in(&site, &proxy, &add_account_with_old_counter(&site, "preferred", 1)).0);
@@ -62,7 +62,7 @@ fn the_failure_count_of_a_preferred_controller_decides_not_that_of_the_pdc_emula
 }
 
 #[test]
-fn without_the_pdc_emulator_explain_uses_each_accounts_spare_and_says_what_it_cannot_see() {
+fn with_the_pdc_emulator_down_explain_asks_each_accounts_standby_and_says_what_it_cannot_see() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     let accounts =

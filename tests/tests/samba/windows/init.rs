@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::site::Site;
 
 #[test]
-fn the_pdc_emulator_comes_first_or_is_named_if_it_is_not_listed() {
+fn init_lists_the_pdc_emulator_first_or_names_it_if_it_was_not_given() {
     let site = Site::of_windows();
     for (places, expected) in [(&[1, 0, 2][..], &[0_usize, 1, 2][..]), (&[2, 1], &[2, 1])] {
         let init = Init::default();

@@ -1,4 +1,5 @@
-//! bindproxy in front of a scripted Windows domain of three controllers, set up by the guide and the example.
+//! bindproxy in front of a scripted Windows domain of three controllers, set up as in the Active Directory guide and
+//! the example configuration.
 
 mod answers;
 mod false_alarms;

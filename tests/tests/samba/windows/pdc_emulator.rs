@@ -60,7 +60,7 @@ fn using_only_another_controller_lets_guesses_lock_accounts_and_causes_a_warning
 }
 
 #[test]
-fn with_the_configuration_of_the_guide_no_account_is_locked() {
+fn with_the_configuration_from_the_active_directory_guide_no_account_is_locked() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(locked_by_story(&site, &proxy, "guide"), 0);
@@ -99,7 +99,7 @@ fn with_least_connections_no_account_is_locked() {
 }
 
 #[test]
-fn with_least_connections_known_good_passwords_go_by_weight_and_all_others_by_priority() {
+fn with_least_connections_passwords_known_to_be_correct_are_routed_by_weight_and_others_by_priority() {
     let site = Site::of_windows();
     let proxy = site.start(site.hosts(&[(0, ""), (1, "priority: 1, weight: 100")]), LEAST_CONNECTIONS);
     let dn = site.samba.add_user("weighted", RIGHT);
@@ -112,7 +112,7 @@ fn with_least_connections_known_good_passwords_go_by_weight_and_all_others_by_pr
 }
 
 #[test]
-fn each_other_controller_with_the_best_priority_causes_a_warning() {
+fn each_controller_that_has_the_best_priority_but_is_not_the_pdc_emulator_causes_a_warning() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     for (upstreams, policy, expected) in [

@@ -22,7 +22,7 @@ pub(super) const RIGHT: &str = "right";
 pub(super) struct Site {
     pub(super) samba: &'static Samba,
     pub(super) domain: Domain,
-    /// The network to each controller.
+    /// The simulated network link to each controller.
     pub(super) links: [Forwarder; 3],
     names: Names,
     resolv_conf: PathBuf,
@@ -75,14 +75,15 @@ impl Site {
         self.names.set_services("_ldap._tcp.pdc._msdcs.corp.example", vec![self.record(place)]);
     }
 
-    /// Lists these controllers, each with further fields.
+    /// Returns a configuration with these controllers as upstreams, each with additional fields.
     pub(super) fn hosts(&self, upstreams: &[(usize, &str)]) -> Configuration {
         upstreams.iter().fold(Configuration::default(), |all, (place, more)| {
             all.upstream(&format!("dc{}", place + 1), &self.links[*place].endpoint(), more)
         })
     }
 
-    /// Returns the upstreams of the guide, with its line for a further controller taken twice.
+    /// Returns a configuration with the upstreams from the Active Directory guide. The guide's line for an additional
+    /// controller is used twice.
     pub(super) fn by_guide(&self) -> Configuration {
         let block = GUIDE.split("\nupstreams:\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
         let [first, further]: [Value; 2] = serde_saphyr::from_str(block).unwrap();
@@ -90,7 +91,8 @@ impl Site {
         self.hosts(&[(0, &priority(&first)), (1, &priority(&further)), (2, &priority(&further))])
     }
 
-    /// Returns the upstreams of the example in clear text, with these further fields at the second.
+    /// Returns a configuration with the upstreams of the example, in cleartext. `more` are additional fields of the
+    /// second upstream.
     pub(super) fn by_example(&self, more: &str) -> Configuration {
         let example: Value = serde_saphyr::from_str(EXAMPLE).unwrap();
         assert!(example["upstreamPolicy"]["strategy"].is_null(), "the tests use the default");
@@ -110,7 +112,7 @@ impl Site {
         upstreams.resolv_conf(&self.resolv_conf).section("directory", &service_account)
     }
 
-    /// Also adds the soft lockout. `policy` are further fields of `upstreamPolicy`.
+    /// Adds the service account, the name server, and soft lockout. `policy` has additional fields of `upstreamPolicy`.
     pub(super) fn protecting(&self, upstreams: Configuration, policy: &str) -> Configuration {
         let policy = format!("{PATIENT}, {policy}");
         self.reading(upstreams).section("softLockout", "reserve: 2").section("upstreamPolicy", &policy)
@@ -131,7 +133,7 @@ impl Site {
         dn
     }
 
-    /// Runs `check --connect` with the proxy's file.
+    /// Runs `check --connect` with the proxy's configuration file.
     pub(super) fn check(&self, proxy: &Proxy) -> (Option<i32>, String) {
         let mut command = proxy::with_resolv_conf(&Command::new(proxy::binary()), &self.resolv_conf);
         let (status, told) = process::outcome(command.args(["check", "--connect", "--config"]).arg(proxy.file()));

@@ -43,7 +43,7 @@ fn policy_dn(user: &str) -> String {
     format!("CN={user},CN=Password Settings Container,CN=System,{DOMAIN}")
 }
 
-/// Returns threshold, window and lock time as the attributes have them.
+/// Returns the lockout threshold, observation window, and lockout duration as Active Directory attribute values.
 fn values(policy: Policy) -> [String; 3] {
     let interval = |seconds: u64| format!("-{seconds}0000000");
     let lock = policy.lock_seconds.map_or(i64::MIN.to_string(), interval);

@@ -9,7 +9,7 @@ use bindproxy_tests::ldap::{Connection, Endpoint};
 use super::{Counter, Directory, SERVICE_ACCOUNT_PASSWORD, spellings};
 use crate::setup::{HOUR, Kind, Policy, Rights};
 
-/// Every account may read the time of a change.
+/// There is no variant that hides the time of a password change, because every FreeIPA account may read it.
 const RIGHTS: [Rights; 3] = [Rights::Full, Rights::NoPolicy, Rights::NoCounter];
 
 pub(crate) fn shared() -> &'static FreeIpa {
@@ -67,7 +67,7 @@ impl Directory for FreeIpa {
     }
 
     fn counter(&self, admin: &mut Connection, dn: &str, policy: Policy) -> Counter {
-        // Longer than the plugin may be late.
+        // Wait for longer than FreeIPA's lockout plugin may take to update the failure count.
         std::thread::sleep(Duration::from_millis(30));
         let entry = Entry::read(admin, dn, &["krbLoginFailedCount"]).unwrap();
         let failures = entry.number("krbLoginFailedCount").try_into().unwrap();

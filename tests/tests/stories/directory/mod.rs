@@ -13,11 +13,11 @@ use crate::setup::{Kind, Policy, Rights};
 
 pub(crate) const SERVICE_ACCOUNT_PASSWORD: &str = "reader-password";
 
-/// What the directory shows of an account, without regard to the time that has passed.
+/// The failure count and lock state that the directory shows for an account, ignoring whether they have expired since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Counter {
     pub(crate) failures: u32,
-    /// Also after the lock's time is over, so that a slow test cannot miss a lock.
+    /// Stays true after the lockout has expired, so that a slow test cannot miss a lockout.
     pub(crate) has_locked: bool,
 }
 
@@ -25,7 +25,7 @@ pub(crate) trait Directory: Sync {
     fn kind(&self) -> Kind;
     /// Returns the servers. The first one is the server that locks accounts.
     fn servers(&self) -> Vec<Endpoint>;
-    /// Returns name and password.
+    /// Returns the administrator's name and password.
     fn administrator(&self) -> (&'static str, &'static str);
     fn dn(&self, user: &str) -> String;
     fn set_default(&self, admin: &mut Connection, policy: Policy);
@@ -50,7 +50,7 @@ pub(crate) trait Directory: Sync {
         false
     }
 
-    /// Returns the rights for which there is a service account.
+    /// Returns the sets of read permissions for which this directory has a service account.
     fn rights(&self) -> &'static [Rights] {
         &Rights::ALL
     }

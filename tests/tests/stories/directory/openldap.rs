@@ -95,7 +95,7 @@ impl Directory for Slapd {
         Counter { failures, has_locked: entry.text("pwdAccountLockedTime").is_some() }
     }
 
-    /// The overlay removes the failures together with the lock.
+    /// slapd's ppolicy overlay removes the failures together with the lock.
     fn unlock(&self, admin: &mut Connection, dn: &str) {
         let unlock = request::modify(dn, &[(Change::Delete, "pwdAccountLockedTime", &[])]);
         assert!(matches!(admin.ask(&unlock).code(), 0 | 16), "16 if it was not locked");

@@ -1,4 +1,4 @@
-//! Stories with a block, which few seeds reach, and then a flush or a restart.
+//! Scenarios in which soft lockout blocks a source, followed by a flush or a restart. Few random seeds produce these.
 
 use super::play_steps;
 use super::story::Step;
@@ -7,7 +7,7 @@ use crate::fixture::Way;
 use crate::setup::{Kind, Policy, Setup};
 
 #[test]
-fn the_answers_stay_true_after_a_flush_or_a_restart_during_a_block() {
+fn the_help_desk_answers_stay_true_after_a_flush_or_a_restart_while_a_source_is_blocked() {
     let way = Way::default();
     let (login, attack) = (Step::Login { way, tries: 1 }, Step::Guesses { way, count: 40 });
     let (flush, restart) = (Step::Flush(way), Step::Restart { member: 0 });

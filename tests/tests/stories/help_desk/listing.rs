@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::oracle::Bind;
 
-/// What the list says about one account. `None` if the list says that it may be incomplete.
+/// What the list of locked users says about one account. `None` if the list says that it may be incomplete.
 #[derive(Debug)]
 pub(super) struct Listing {
     is_locked: Option<bool>,

@@ -1,5 +1,5 @@
-//! Stories in which the help desk asks `explain` and `report`, in both modes. The answers are compared with what has
-//! really happened, and with the result of the next bind.
+//! Scenarios in which the help desk runs `explain` and `report`, with and without shadow mode. The answers are compared
+//! with what has really happened, and with the result of the next bind.
 
 mod blocks;
 mod listing;
@@ -22,12 +22,13 @@ use crate::oracle::history::SLOW;
 use crate::play::PAUSE;
 use crate::setup::{SHORT_MAX_TTL_SECONDS, Setup};
 
-/// After this time, gossip has arrived and no member relies on a read from before the last step.
+/// After this time, gossip has arrived and no member relies on an account read from before the last step.
 const HEARD: Duration = Duration::from_millis(1_500);
 /// After this time, no password change counts as recent, and all short TTLs have expired.
 const STEADY: Duration = Duration::from_millis(SHORT_MAX_TTL_SECONDS * 1_000 + 600);
 
-/// Returns how many answers were checked. The error has the false statements and the story.
+/// Runs the scenario for a seed, and returns how many answers were checked. The error lists the false statements and
+/// the scenario's steps.
 pub(crate) fn play(directory: &'static dyn Directory, seed: u64) -> Result<Coverage, String> {
     let (setup, steps) = story::draw(seed, directory.rights());
     play_steps(directory, &format!("h{seed:x}"), &setup, &steps)
@@ -119,7 +120,7 @@ impl Play {
         let listing = Listing::of(&locked, self.fixture.dn());
         let counter = self.fixture.counter();
         self.lines.push(format!("         {counter:?} {listing:?}\n         {explained}\n         {report}"));
-        // A member or a server that was too slow is named in the answer, which then claims less.
+        // If a member or a server was too slow, the answer of `explain` or `report` names it, and makes fewer claims.
         let has_error = |server: &Value| server["error"].is_string();
         let is_whole = explained["missing"][0].is_null() && report["devices"]["missing"][0].is_null();
         if status != 200 || !is_whole || explained["directories"].as_array().unwrap().iter().any(has_error) {
@@ -182,7 +183,7 @@ impl Play {
     fn send(&mut self, way: Way, password: &str, together: usize) -> Bind {
         let fixture = &self.fixture;
         let was_locked = fixture.counter().has_locked;
-        // The anonymous bind is answered only once the proxy has counted the one before.
+        // The proxy answers the anonymous bind only once it has counted the previous bind.
         let login = || {
             let mut client = fixture.connect(way);
             let answer = fixture.tap.timed(|| client.try_bind(fixture.name(way), password).unwrap_or(NO_ANSWER));

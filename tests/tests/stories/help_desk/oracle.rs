@@ -8,7 +8,7 @@ use crate::directory::Counter;
 use crate::fixture::Way;
 use crate::setup::{Rights, Setup};
 
-/// This many different passwords from one client are guesses, whatever else it sends.
+/// This many different passwords from one client must be reported as guesses, whatever else that client sends.
 const MANY: usize = 12;
 /// With fewer different passwords than this, the guess limit blocks no source.
 const BLOCKS_FROM: usize = 20;
@@ -41,7 +41,8 @@ impl Bind {
 pub(super) struct Truth {
     setup: Setup,
     pub(super) binds: Vec<Bind>,
-    /// The number of binds before the last flush, restart or change through a proxy.
+    /// The number of binds before the last event that cleared the proxies' cache: a flush, a restart, or a password
+    /// change through a proxy.
     forgotten: usize,
     pub(super) has_failed_elsewhere: bool,
     pub(super) has_restarted: bool,
@@ -74,7 +75,7 @@ impl Truth {
         since_login.into_iter().find(|bind| bind.has_failed() && !bind.is_slow)
     }
 
-    /// Returns the name and the source of the last bind, at this member.
+    /// Returns the bind name and the source of the last bind, combined with the given member.
     pub(super) fn last_way(&self, member: usize) -> Way {
         Way { member, ..self.binds.last().map(|bind| bind.way).unwrap_or_default() }
     }
@@ -96,7 +97,7 @@ impl Truth {
             let since_failure = binds.clone().skip_while(|bind| !bind.has_failed()).filter(|bind| !bind.was_locked);
             binds.clone().all(|one| since_failure.clone().filter(|other| one.is_of_client(other)).count() > 1)
         };
-        // A restart forgets how often a password was sent.
+        // A restart makes the proxy forget how often a password was sent.
         let devices = usize::from(!self.has_restarted && wrong.iter().any(is_from_device));
         right.len() <= 1 && wrong.len() <= 2 + devices
     }
@@ -107,7 +108,7 @@ impl Truth {
         !self.has_restarted && self.binds.iter().any(|bind| from(bind) >= MANY)
     }
 
-    /// Returns the statements about the past and the present that are false.
+    /// Returns the false statements that `explain` and `report` made about the past and the present.
     pub(super) fn judge_history(&self, explained: &Value, report: &Value, counter: Counter) -> Vec<String> {
         let (finding, sentence) = (text(&explained["finding"]), text(&explained["sentence"]));
         let steps = explained["nextSteps"].to_string();
@@ -143,7 +144,8 @@ impl Truth {
         let mut found = Vec::new();
         let mut check = |is_false: bool, what: &str| found.extend(is_false.then(|| format!("{what}: {total}")));
 
-        // Without `directory` or with hidden changes, the cache refuses a password that has become right.
+        // Without account state tracking, or if password changes are hidden, the cache can reject a password that has
+        // become correct.
         let may_be_wrong = self.refused().filter(|bind| !bind.was_right || self.has_directory_refused(&bind.password));
         let most = may_be_wrong.count() / self.setup.policy.threshold as usize;
         check(number(&total["lockoutsPrevented"]) > most, "too many lockouts are counted as prevented");
@@ -166,7 +168,7 @@ impl Truth {
         found
     }
 
-    /// Returns what a login with the correct password has proved false in the first sentence.
+    /// Returns the claims in the first sentence of `explain` that a login with the correct password has proved false.
     pub(super) fn judge_first_sentence(
         &self,
         explained: &Value,
@@ -191,8 +193,8 @@ impl Truth {
         found
     }
 
-    /// Returns the statements that the next `bind` has proved false. `gets_in` says whether that bind or a second
-    /// attempt logged in. Unless `is_steady`, a rejection may have ended between the answer and the bind.
+    /// Returns the predictions of `explain` that the next `bind` has proved false. `gets_in` says whether that bind or
+    /// a second attempt logged in. Unless `is_steady`, a rejection may have ended between the answer and the bind.
     pub(super) fn judge_forecast(&self, explained: &Value, bind: &Bind, gets_in: bool, is_steady: bool) -> Vec<String> {
         let (next, sentence) = (text(&explained["next"]), text(&explained["sentence"]));
         let mut found = Vec::new();
@@ -212,7 +214,8 @@ impl Truth {
         check(explained["canLogIn"] == true && is_kept_out, "the owner cannot log in");
         check(explained["canLogIn"] == false && gets_in, "the owner can log in");
 
-        // The entries do not name their passwords, so they are checked where they all say the same.
+        // The cache entries that `explain` lists do not reveal their passwords, so they can be checked only if they all
+        // say the same.
         let entries = explained["entries"].as_array().unwrap();
         let remembered = passwords(self.binds[self.forgotten..].iter().filter(|bind| bind.has_failed()));
         let is_listed = self.last_remembered().is_some_and(|it| it.password == bind.password && it.is_of_client(bind))

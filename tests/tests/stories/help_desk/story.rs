@@ -1,4 +1,4 @@
-//! Draws a story for the help desk from a seed.
+//! Generates a random help desk scenario from a seed.
 
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -34,7 +34,8 @@ pub(super) enum Step {
     Restart {
         member: usize,
     },
-    /// The help desk asks, and then a bind shows whether the answer was true. With `is_late`, the short TTLs are over by then.
+    /// The help desk runs `explain`, and then a bind shows whether the answer was true. With `is_late`, the short TTLs
+    /// have expired by then.
     Ask {
         way: Way,
         probe: Probe,
@@ -76,7 +77,7 @@ pub(super) fn draw(seed: u64, rights: &[Rights]) -> (Setup, Vec<Step>) {
     (setup, steps)
 }
 
-/// Mostly the same name and address, so that the user and the user's phone share them.
+/// Picks a bind name and a source address. They are mostly the same, so that the user and the user's phone share them.
 fn way(random: &mut ChaCha8Rng) -> Way {
     let usual = Way { member: random.random_range(0..2), ..Way::default() };
     if random.random_bool(0.6) {

@@ -21,7 +21,7 @@ fn guesses_do_not_lock(kind: Kind) {
 }
 
 #[test]
-fn the_failures_at_three_controllers_share_one_failure_budget() {
+fn soft_lockout_counts_the_failures_at_three_controllers_together() {
     guesses_do_not_lock(Kind::ThreeControllers);
 }
 
@@ -37,9 +37,10 @@ fn a_typo_at_a_threshold_of_three_costs_at_most_a_second_attempt() {
     assert_eq!(fixture.try_twice(USER, FIRST_PASSWORD), 0);
 }
 
-/// While the failure counts, a password that the proxy does not know could lock the account.
+/// While the directory still counts the typo, one more failure would lock the account, so a password that the proxy
+/// does not know is a risk.
 #[test]
-fn a_typo_at_a_threshold_of_two_throttles_the_user_only_while_it_counts() {
+fn a_typo_at_a_threshold_of_two_throttles_the_user_only_while_the_directory_counts_it() {
     let policy = Policy { window_seconds: Some(2), ..Policy::for_good(2) };
     let fixture = fixture(Kind::OpenLdap, "typing-two", Setup::under(policy));
     assert_eq!(fixture.login(USER, "typing-error"), 49);
@@ -56,8 +57,8 @@ fn throttling_ends_when_a_lockout_would_have_ended() {
     wait::until_true("the owner to be let in", PATIENCE, || fixture.try_twice(USER, FIRST_PASSWORD) == 0);
 }
 
-/// Runs `story` while an attacker sends one password after the other. The function that it is given waits for ten more
-/// guesses.
+/// Runs `story` while an attacker sends one password after the other. `story` receives a function that waits for ten
+/// more guesses.
 fn during_guessing(fixture: &Fixture<'_>, story: impl FnOnce(&dyn Fn()) + Send) {
     let guesses = AtomicUsize::new(0);
     let ten_more = || {
@@ -94,12 +95,12 @@ fn the_last_attempt_is_kept(user: &str, way_of_user: Way) {
 }
 
 #[test]
-fn the_last_attempt_is_reserved_for_another_source() {
+fn the_last_attempt_before_a_lockout_is_reserved_for_a_source_other_than_the_attackers() {
     the_last_attempt_is_kept("kept-two-sources", USER);
 }
 
 #[test]
-fn the_last_attempt_is_reserved_for_a_repeated_password() {
+fn the_last_attempt_before_a_lockout_is_reserved_for_a_password_that_is_entered_twice() {
     the_last_attempt_is_kept("kept-one-source", ATTACKER);
 }
 
@@ -116,12 +117,12 @@ fn the_attempt_after_a_flush_is_kept(user: &str, way_of_user: Way) {
 }
 
 #[test]
-fn the_attempt_after_a_flush_is_reserved_for_another_source() {
+fn the_extra_attempt_after_a_flush_is_reserved_for_a_source_other_than_the_attackers() {
     the_attempt_after_a_flush_is_kept("flushed-two-sources", USER);
 }
 
 #[test]
-fn the_attempt_after_a_flush_is_reserved_for_a_repeated_password() {
+fn the_extra_attempt_after_a_flush_is_reserved_for_a_password_that_is_entered_twice() {
     the_attempt_after_a_flush_is_kept("flushed-one-source", ATTACKER);
 }
 

@@ -1,4 +1,5 @@
-//! The logins of one account arrive faster than its few login slots can serve them.
+//! Soft lockout allows only a few logins of an account to be in flight at once. Here, logins arrive faster than that
+//! limit can serve them.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use crate::directory::{Directory, openldap};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
-/// The logins that may be in flight at a threshold of 5.
+/// The number of concurrent logins that soft lockout allows for an account at a lockout threshold of 5.
 const ROOM: usize = 3;
 
 /// Adds the user with the password "right", and starts the proxies in front of it.
@@ -76,7 +77,7 @@ impl Script for ChangeAfterLogin {
 }
 
 #[test]
-fn a_burst_that_coincides_with_a_password_change_is_reported() {
+fn concurrent_logins_that_coincide_with_a_password_change_are_reported() {
     let slapd = openldap::shared();
     let script = Arc::new(ChangeAfterLogin { slapd, is_armed: AtomicBool::new(false) });
     let (front, dn) = (Front::before(slapd.endpoint(), script.clone()), Slapd::dn("unlucky"));
@@ -84,13 +85,13 @@ fn a_burst_that_coincides_with_a_password_change_is_reported() {
     assert_eq!(login(&proxies.member(0).endpoint(), &dn, "right"), 0);
     script.is_armed.store(true, Ordering::Relaxed);
     assert_eq!(open_page(&proxies, &dn).iter().filter(|code| **code == 0).count(), 1);
-    // On an overloaded machine, the other requests may come too late to follow the first.
+    // On an overloaded machine, the other requests may arrive too late to be sent together right after the first.
     let was_burst = slapd.failures(&dn) > ROOM;
     assert_eq!((proxies.too_many_logins() > 0.0, !proxies.say_safe()), (was_burst, was_burst));
 }
 
 #[test]
-fn a_service_account_does_not_queue_and_is_reported_once_it_is_busy() {
+fn logins_of_an_applications_busy_account_are_not_queued_and_the_account_is_reported() {
     let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, "serving", 40);
     let (proxies, dn) = (start(slapd, "serving", 5, 3, &front), Slapd::dn("serving"));
@@ -105,7 +106,7 @@ fn a_service_account_does_not_queue_and_is_reported_once_it_is_busy() {
 }
 
 #[test]
-fn the_root_dn_does_not_queue() {
+fn concurrent_logins_of_the_root_dn_are_not_queued() {
     let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, slapd::ADMIN, 40);
     let proxies = start(slapd, "beside-root", 5, 3, &front);
@@ -116,7 +117,7 @@ fn the_root_dn_does_not_queue() {
 
 /// Three members may have three logins in flight, and a threshold of 3 locks the account if they all fail.
 #[test]
-fn too_many_members_for_the_threshold_are_safe_only_while_no_account_is_busy() {
+fn with_too_many_members_for_the_threshold_accounts_are_safe_only_while_none_has_many_logins_at_once() {
     let slapd = &openldap::start(Settings::default());
     let (front, _) = SlowLogins::before(slapd, "crowded", 20);
     let (proxies, dn) = (start(slapd, "crowded", 3, 3, &front), Slapd::dn("crowded"));

@@ -37,13 +37,13 @@ fn the_new_password_works_after_three_devices_have_sent_old_ones() {
 
 #[test]
 fn a_password_that_was_correct_between_two_resets_does_not_lock_the_account() {
-    // Without the policy, only `modifyTimestamp` shows a change at 389 DS.
+    // In 389 DS, if the service account cannot read the policy, only `modifyTimestamp` shows a password change.
     for (kind, rights) in
         [(Kind::OpenLdap, Rights::Full), (Kind::FreeIpa, Rights::Full), (Kind::DirectoryServer389, Rights::NoPolicy)]
     {
         let setup = Setup { reserve: Some(1), rights, ..Setup::under(Policy::for_good(5)) };
         let fixture = fixture(kind, "reset-twice", setup);
-        // So that the second reset can carry the time of the first.
+        // Start at the beginning of a second, so that both resets can get the same timestamp.
         let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap();
         sleep(Duration::from_secs(since_epoch.as_secs() + 1) - since_epoch + Duration::from_millis(50));
         assert_eq!(fixture.reset(Place::Elsewhere, "between"), 0);
@@ -55,7 +55,7 @@ fn a_password_that_was_correct_between_two_resets_does_not_lock_the_account() {
     }
 }
 
-/// The user tries three passwords, each twice, and they use up the budget.
+/// The user tries three incorrect passwords, each twice, which uses up the failures that soft lockout allows.
 fn after_three_wrong_tries(user: &str) -> Fixture<'static> {
     let fixture = fixture(Kind::Samba, user, Setup::under(Policy::for_good(5)));
     assert_eq!(["one", "two", "three"].map(|password| fixture.try_twice(USER, password)), [49; 3]);
@@ -73,7 +73,7 @@ fn a_temporary_password_gets_the_answer_that_it_must_be_changed() {
 }
 
 #[test]
-fn a_reset_to_a_password_that_had_failed_makes_it_work() {
+fn a_password_that_had_failed_works_once_an_administrator_sets_it() {
     let fixture = after_three_wrong_tries("tried-before");
     reset(&fixture, "two");
     assert_eq!(fixture.try_twice(USER, "two"), 0);
@@ -101,7 +101,7 @@ fn an_account_that_an_access_rule_had_disabled_gets_in_after_the_ttl() {
 }
 
 #[test]
-fn a_change_that_is_hidden_under_a_local_policy_lets_the_password_in_after_the_ttl() {
+fn if_a_local_policy_hides_a_password_change_the_new_password_works_after_the_ttl() {
     let setup = Setup::under(Policy::for_good(5));
     let setup = Setup { rights: Rights::NoChange, has_short_ttls: true, ..setup };
     let fixture = fixture(Kind::DirectoryServer389, "hidden-change", setup);
@@ -143,7 +143,7 @@ impl Script for Leaver {
 }
 
 #[test]
-fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_counter() {
+fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_failure_count() {
     let slapd = &openldap::start(Settings::default());
     let setup = Setup::under(Policy::for_good(5));
     slapd.set_default(&mut slapd.admin(), setup.policy);
@@ -169,7 +169,8 @@ fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_user_out() {
     assert_eq!(bind(0, FIRST_PASSWORD), 0);
 }
 
-/// Without the policy, the proxy cannot tell these two apart, and the last login would lock the account after the reset.
+/// If it cannot read the policy, the proxy cannot tell an edit of the entry from a password reset. After a reset, the
+/// password of the last login would lock the account.
 #[test]
 fn explain_says_when_an_edit_or_a_reset_throttles_even_the_password_of_the_last_login() {
     let setup = Setup { rights: Rights::NoPolicy, ..Setup::under(Policy::for_good(2)) };

@@ -16,7 +16,7 @@ use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
 #[test]
-fn controllers_behind_one_address_share_one_failure_budget() {
+fn soft_lockout_counts_the_failures_at_all_controllers_behind_one_address_together() {
     let domain = directory::of(Kind::ThreeControllers);
     let (setup, mut admin, controllers) = (Setup::under(Policy::for_good(5)), domain.admin(), domain.servers());
     domain.add_user(&mut admin, "balanced", "right", Some(setup.policy));
@@ -28,7 +28,8 @@ fn controllers_behind_one_address_share_one_failure_budget() {
         balancer.point_at(controllers[1 + number % 2].socket_address());
         let mut attacker = front.connect_from(Ipv4Addr::new(127, 0, 1, 1 + number as u8));
         assert_eq!(attacker.bind(&dn, format!("guess-{number}")), 49);
-        // These clients keep the idle connections of both workers, so the next guess needs a new one.
+        // These clients occupy the idle directory connections of both worker threads, so the next guess needs a new
+        // connection.
         for worker in 0..2 {
             let (user, mut client) = (format!("staying-{number}-{worker}"), front.connect());
             domain.add_user(&mut admin, &user, "right", None);
@@ -57,7 +58,7 @@ fn guesses_do_not_lock_while_the_clock_of_slapd_is_behind() {
 }
 
 #[test]
-fn one_failure_reveals_the_servers_clock_so_that_failures_from_elsewhere_count() {
+fn one_failure_reveals_the_servers_clock_offset_so_that_failures_that_bypass_the_proxy_count() {
     with_clock(-300, 1, |fixture| {
         assert_eq!(fixture.login(ATTACKER, "first"), 49);
         (0..3).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
@@ -80,7 +81,7 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
 }
 
 #[test]
-fn an_attempt_is_not_reported_as_safe_before_the_servers_clock_was_measured() {
+fn an_attempt_is_reported_as_unprotected_until_the_servers_clock_offset_has_been_measured() {
     with_clock(-300, 1, |fixture| {
         (0..4).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
         assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);

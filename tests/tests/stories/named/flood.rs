@@ -15,12 +15,12 @@ use crate::directory::{Directory, openldap};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
-/// More than the default limit allows.
+/// More than the default guess limit allows.
 const GUESSES: usize = 60;
 /// The last part of the address from which the guesses come.
 const ATTACKER: u8 = 1;
 
-/// Counts the reads of one account until its user's bind, and holds them while `gate` is locked.
+/// Counts the proxy's reads of one account until its user's bind arrives, and holds these reads while `gate` is locked.
 struct Reads {
     dn: String,
     gate: RwLock<()>,
@@ -83,7 +83,7 @@ fn the_user_does_not_wait_behind_all_guesses_of_another_source() {
 }
 
 #[test]
-fn the_known_good_password_does_not_overtake_the_guesses_of_its_source() {
+fn the_password_that_last_worked_does_not_overtake_the_guesses_from_the_same_source() {
     let (code, _) = login_behind_guesses("overtaken", true, ATTACKER);
     assert_eq!(code, 49);
 }

@@ -1,4 +1,4 @@
-//! Attackers who try to exceed the default guess limit, judged by the oracle of the seeded stories.
+//! Attackers who try to exceed the default guess limit. The results go through the same checks as the random scenarios.
 
 use super::{ATTACKER, USER};
 use crate::directory;
@@ -47,9 +47,9 @@ fn sprayed_guesses_are_limited_without_the_soft_lockout() {
     sprayed_guesses_are_limited(Kind::OpenLdap, "limit-sprayed-plain", None, Manner::Sprayed);
 }
 
-/// 389 DS answers 19 for a locked account, so a 49 from the proxy would say that the guess is not the known-good
-/// password.
+/// 389 DS answers 19 for a locked account, so a 49 from the proxy would say that the guess differs from the password
+/// that last worked.
 #[test]
-fn sprayed_guesses_are_not_checked_at_a_locked_account() {
+fn sprayed_guesses_at_a_locked_account_reveal_nothing_about_the_password() {
     sprayed_guesses_are_limited(Kind::DirectoryServer389, "limit-locked", None, Manner::SprayedWhileLocked);
 }

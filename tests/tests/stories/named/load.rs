@@ -44,7 +44,7 @@ impl Script for SlowLogins {
     }
 }
 
-/// Runs `story` while each client repeatedly calls `work` with its number. The story gets a function that waits for a
+/// Runs `story` while each client repeatedly calls `work` with its number. `story` gets a function that waits for a
 /// given number of further calls.
 pub(super) fn under_load(clients: usize, work: impl Fn(usize) + Sync, story: impl FnOnce(&dyn Fn(usize)) + Send) {
     let (calls, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));

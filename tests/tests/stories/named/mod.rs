@@ -1,5 +1,5 @@
-//! Hand-written stories for cases that are easy to get wrong. The oracle is the directory's counter, and the binds that
-//! reached it.
+//! Hand-written scenarios for cases that are easy to get wrong. They check the directory's failure count, and the binds
+//! that reached the directory.
 
 mod budget;
 mod busy;
@@ -38,7 +38,7 @@ impl Fixture<'_> {
         assert!(!self.counter().has_locked);
     }
 
-    /// Returns the code of the second attempt if the first is refused.
+    /// Logs in, and tries again if rejected. Returns the result code of the last attempt.
     fn try_twice(&self, way: Way, password: &str) -> u32 {
         if self.login(way, password) == 0 {
             return 0;

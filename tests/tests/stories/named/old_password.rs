@@ -25,7 +25,7 @@ fn costs_one_failure(kind: Kind, user: &str, setup: Setup, names: usize) {
 }
 
 #[test]
-fn an_old_password_costs_one_failure_after_a_change_elsewhere() {
+fn an_old_password_costs_one_failure_after_a_password_change_that_bypassed_the_proxy() {
     costs_one_failure(Kind::OpenLdap, "old-one-name", Setup::under(Policy::for_good(10)), 1);
 }
 

@@ -42,7 +42,8 @@ fn a_password_that_is_set_through_the_proxy_works_at_once_under_every_name() {
     everywhere(0);
 }
 
-/// One proxy learns under one name, and after `between` the others are asked under the other names.
+/// One proxy sees logins under one name of the account. After `between` has run, the other proxies are tested under the
+/// account's other names.
 fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_>)) {
     assert_eq!([FIRST_PASSWORD, "stale"].map(|password| fixture.login(USER, password)), [0, 49]);
     between(&mut fixture);
@@ -53,14 +54,14 @@ fn the_record_is_kept(mut fixture: Fixture<'_>, between: impl Fn(&mut Fixture<'_
 }
 
 #[test]
-fn the_account_record_survives_a_restart_with_a_state_file() {
+fn what_the_proxy_knows_about_an_account_survives_a_restart_with_a_state_file() {
     let setup = Setup { has_state_file: true, ..Setup::under(Policy::for_good(5)) };
     let fixture = fixture(Kind::Samba, "state-file", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(0));
 }
 
 #[test]
-fn members_share_the_account_record() {
+fn members_share_what_they_know_about_an_account() {
     let setup = Setup { members: 3, ..Setup::under(Policy::for_good(5)) };
     let fixture = fixture(Kind::Samba, "members", setup);
     the_record_is_kept(fixture, |fixture| fixture.proxies.restart(2));
@@ -75,9 +76,10 @@ fn a_password_throttled_at_one_member_is_forwarded_when_it_is_repeated_at_anothe
     assert_eq!(fixture.login(USER.after(1), FIRST_PASSWORD), 0);
 }
 
-/// Another domain of the forest may know the name, and count its failures.
+/// Even if the proxy finds no account for a name, another domain of the forest may know that name and count its
+/// failures.
 #[test]
-fn an_unresolved_name_gets_the_failure_budget_or_is_rejected_as_configured() {
+fn a_name_without_a_readable_account_is_limited_by_soft_lockout_or_rejected_as_configured() {
     for (user, refuses_unresolved_names, forwarded) in [("limited", false, 1..=3), ("refused", true, 0..=0)] {
         let setup = Setup { refuses_unresolved_names, ..Setup::under(Policy::for_good(5)) };
         let fixture = fixture(Kind::Samba, user, setup);

@@ -1,4 +1,4 @@
-//! Cases in which a refusal or a counter of slapd does not mean what it seems to.
+//! Cases in which slapd's rejection or failure count does not mean what it seems to.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::fixture::{FIRST_PASSWORD, Fixture};
 use crate::proxies::Proxies;
 use crate::setup::{Kind, Policy, Rights, Setup};
 
-/// No password is correct twice, so the proxy never knows the user's password.
+/// With one-time codes, no password is correct twice, so the proxy never knows the user's password.
 #[test]
 fn typos_do_not_keep_a_user_with_one_time_codes_out() {
     // The secret, and its first two codes, are from RFC 4226 appendix D.
@@ -45,7 +45,7 @@ fn typos_do_not_keep_a_user_with_one_time_codes_out() {
     }
 }
 
-/// The consumer hands each failure to the provider, and shows it only after its next refresh.
+/// The replication consumer forwards each failure to the provider, and shows it only after its next refresh.
 #[test]
 fn guesses_at_a_lagging_consumer_do_not_lock_the_account() {
     let provider = openldap::start(Settings { provides_sync: true, ..Settings::default() });
@@ -72,7 +72,7 @@ fn guesses_at_a_lagging_consumer_do_not_lock_the_account() {
     assert!((1..=2).contains(&failures), "{failures} failures after {guesses} guesses");
 }
 
-/// With `{SASL}` no attribute shows a change.
+/// With `{SASL}` pass-through authentication, no attribute shows a password change.
 #[test]
 fn a_password_that_is_stored_in_a_backend_is_rejected_no_longer_than_the_ttl() {
     static RIGHT: Mutex<&str> = Mutex::new("old");
@@ -99,11 +99,11 @@ fn the_right_password_is_not_remembered_as_wrong(user: &str, attribute: &str, se
 }
 
 #[test]
-fn a_password_rejected_before_the_accounts_start_time_is_not_cached_as_known_bad() {
+fn a_password_rejected_before_the_accounts_start_time_is_not_cached_as_incorrect() {
     the_right_password_is_not_remembered_as_wrong("starts-later", "pwdStartTime", 3_600);
 }
 
 #[test]
-fn a_password_rejected_after_the_accounts_end_time_is_not_cached_as_known_bad() {
+fn a_password_rejected_after_the_accounts_end_time_is_not_cached_as_incorrect() {
     the_right_password_is_not_remembered_as_wrong("has-ended", "pwdEndTime", -3_600);
 }

@@ -35,14 +35,14 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
         });
         let failures = slapd.failures(&dn);
         if failures > 3 {
-            // On an overloaded machine a login takes so long that the queue is sent as a burst, and the change may
-            // coincide with that burst.
+            // On an overloaded machine, a login takes so long that the proxy sends all queued logins at once, and the
+            // password change may coincide with that burst.
             assert!(logins.peak() > 3, "{failures} failures in round {round}, without a burst");
             assert!(proxies.too_many_logins() > 0.0 && !proxies.say_safe(), "{failures} failures, and no report");
             if slapd.locked(&dn) {
                 slapd.unlock(&dn);
             }
-            // Four failures do not lock, and only a login clears them.
+            // Four failures do not lock the account, and only a successful login clears them.
             assert_eq!(login(&slapd.endpoint(), &dn, &new), 0);
             proxies.flush(0, &dn);
         } else {
@@ -56,19 +56,19 @@ fn rotations_do_not_lock(user: &'static str, members: usize, names: usize) {
 }
 
 #[test]
-fn a_service_account_is_not_locked_by_a_change_under_load() {
+fn an_applications_account_is_not_locked_by_a_password_change_under_load() {
     rotations_do_not_lock("rotated", 1, 1);
 }
 
 #[test]
-fn a_service_account_with_two_names_is_not_locked_at_three_members() {
+fn an_applications_account_with_two_names_is_not_locked_by_a_password_change_at_three_members() {
     rotations_do_not_lock("rotated-thrice", 3, 2);
 }
 
-/// 389 DS counts each login with an expired password as a failure, and those that began at a count of zero do not clear
-/// it.
+/// 389 DS counts each login with an expired password as a failure. Successful logins that began while the failure count
+/// was zero do not clear that count.
 #[test]
-fn a_service_account_whose_password_expires_under_load_is_not_locked() {
+fn an_applications_account_whose_password_expires_under_load_is_not_locked() {
     let account = fixture(Kind::DirectoryServer389, "expiring", Setup::under(Policy::for_good(5)));
     (0..5).for_each(|name| assert_eq!(account.login(USER.after(name), FIRST_PASSWORD), 0));
     let (admin, expired) = (&mut account.directory.admin(), AtomicUsize::new(0));
@@ -83,8 +83,8 @@ fn a_service_account_whose_password_expires_under_load_is_not_locked() {
         more(200);
     });
     assert!(expired.into_inner() > 0);
-    // On an overloaded machine the expiry may coincide with a burst, which the proxy must report if it leaves the
-    // account locked.
+    // On an overloaded machine the expiry may coincide with a burst of concurrent logins, which the proxy must report
+    // if it leaves the account locked.
     let is_open = || !account.counter().has_locked;
     let is_reported = || account.proxies.too_many_logins() > 0.0 && !account.proxies.say_safe();
     wait::until_true("the last login to clear the counter", PATIENCE, || is_open() || is_reported());
@@ -106,7 +106,7 @@ fn a_change_of_the_proxys_service_account_password_costs_three_busy_members_one_
     let work = |member| {
         let (name, watch) = (format!("nobody-{}", logins.fetch_add(1, Ordering::Relaxed)), wait::Stopwatch::start());
         assert_eq!(login(&proxies.member(member).endpoint(), &Slapd::dn(&name), "any"), 49);
-        // Only a login that has waited this long can have stopped waiting for its turn.
+        // Count the logins that took 250 ms or more. Only these can have given up waiting for their turn.
         slow.fetch_add(usize::from(watch.elapsed() >= Duration::from_millis(250)), Ordering::Relaxed);
     };
     under_load(3, work, |more| {
@@ -119,7 +119,7 @@ fn a_change_of_the_proxys_service_account_password_costs_three_busy_members_one_
 }
 
 #[test]
-fn status_says_when_there_are_too_many_members_for_the_threshold() {
+fn status_says_when_there_are_too_many_members_for_the_lockout_threshold() {
     let slapd = &openldap::start(Settings::default());
     slapd.set_default(&mut slapd.admin(), Policy::for_good(4));
     for members in [2, 3] {

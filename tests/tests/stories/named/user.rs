@@ -35,7 +35,7 @@ impl Fixture<'_> {
 }
 
 #[test]
-fn failures_that_bypassed_the_proxy_cost_a_user_without_a_known_password_a_second_attempt() {
+fn failures_that_bypassed_the_proxy_cost_a_second_attempt_if_it_does_not_know_the_users_password() {
     for kind in [Kind::OpenLdap, Kind::Samba] {
         let fixture = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5)));
         fixture.fail_elsewhere(3);
@@ -46,7 +46,7 @@ fn failures_that_bypassed_the_proxy_cost_a_user_without_a_known_password_a_secon
 }
 
 #[test]
-fn an_attacker_does_not_use_the_users_reserved_attempt_after_a_restart() {
+fn after_a_restart_an_attacker_does_not_get_the_attempt_that_soft_lockout_reserves_for_the_user() {
     let mut fixture = fixture(Kind::OpenLdap, "restarted", Setup::under(Policy::for_good(5)));
     for round in 0..2 {
         (0..5).for_each(|number| assert_eq!(fixture.login(ATTACKER, &format!("guess-{round}-{number}")), 49));
@@ -58,7 +58,7 @@ fn an_attacker_does_not_use_the_users_reserved_attempt_after_a_restart() {
 }
 
 #[test]
-fn after_a_change_the_phones_old_password_and_one_typo_cost_no_second_attempt() {
+fn after_a_password_change_the_phones_old_password_and_one_typo_cost_the_user_no_second_attempt() {
     let fixture = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
     fixture.set_later("changed");

@@ -1,5 +1,5 @@
-//! The guarantees about guessing: no more passwords are checked than the stated guess limit, and that limit rejects the
-//! user only if the same failures would have locked the account without the proxy.
+//! The guarantees about guessing: an attacker can test no more passwords than the stated guess limit, and that limit
+//! rejects the user only if the same failures would have locked the account without the proxy.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use super::user::assumed_policy;
 use crate::setup::{Kind, Policy, Rights};
 use crate::tap::Span;
 
-/// Judges a run of incorrect passwords that ended with the correct one. If the correct one reached the directory, any
-/// of the others would have too, so those that the proxies answered themselves count as checked. Returns how many are
-/// known to have been checked.
+/// Checks a sequence of incorrect passwords that ended with the correct one. If the correct one reached the directory,
+/// any of the others would have too, so the attacker has effectively tested even those that the proxies answered
+/// themselves. Returns how many passwords are known to have been tested.
 pub(crate) fn judge_run(history: &History, run: &[Login], has_right_one_passed: bool) -> Result<usize, String> {
     let Some((first, last)) = run.first().zip(run.last()).filter(|_| history.knows_policy()) else { return Ok(0) };
     let mut tally = tally(history, last.span.ended);
@@ -33,7 +33,8 @@ pub(crate) fn judge_run(history: &History, run: &[Login], has_right_one_passed: 
     Ok(checked)
 }
 
-/// Returns a tally with all events before this time that raised the guess limit.
+/// Returns a tally of the guesses that the account may receive, with all events before this time that raised the guess
+/// limit.
 fn tally<'h>(history: &History, before: f64) -> Tally<&'h str> {
     let mut tally = Tally::new(terms(history, history.setup.policy), Tick(0)..Tick(0));
     for success in history.successes.iter().filter(|success| success.span.began < before) {
@@ -62,8 +63,8 @@ pub(super) fn may_be_blocked(history: &History, login: &Login) -> bool {
     let policy = assumed_policy(history);
     let mut twin = Twin::new(terms(history, policy));
     let mut cleared: Vec<_> = history.successes.iter().map(|success| known(success.span, history.hearing())).collect();
-    // If the proxies can read no failure count, or only that of one controller among several, they cannot see that it
-    // was cleared.
+    // If the proxies can read no failure count, or only that of one controller among several, they cannot see that the
+    // failure count was cleared.
     let sees_counter = history.setup.rights != Rights::NoCounter && !history.setup.has_one_address;
     let change_clears =
         matches!(history.kind, Kind::OpenLdap | Kind::DirectoryServer389 | Kind::OpenDj) && history.shows_state();
@@ -93,7 +94,7 @@ pub(super) fn may_be_blocked(history: &History, login: &Login) -> bool {
     }
     failures.sort_by_key(|span| tick(span.ended));
     failures.into_iter().for_each(|span| twin.failed(known(span, 0.0)));
-    // A member that waits too long for its read keeps blocking the source.
+    // A member whose account read takes too long keeps blocking the source.
     if login.may_lack_read() {
         return twin.may_block_unread(&login.source, tick(login.span.began));
     }

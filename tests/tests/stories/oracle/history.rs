@@ -1,4 +1,5 @@
-//! What has happened to an account, as the clients, the tap and the directory saw it.
+//! What has happened to an account, as seen by the clients, by the directory, and by the recorder between the proxies
+//! and the directory.
 
 use bindproxy_core::decision::LOGIN_DRAIN_TIME;
 
@@ -11,8 +12,8 @@ use crate::tap::{Forwarded, Span};
 /// `firstTTLSeconds`, the two seconds in which a change counts as recent, and the fraction of a second that the
 /// directory cuts from its timestamps.
 pub(super) const SEEN: f64 = 3.5;
-/// Seconds of slack after a window or a lock ends. The proxy adds 1.5 s, and knows the directory's clock only in whole
-/// seconds.
+/// Seconds of slack after an observation window or a lockout ends. The proxy adds 1.5 s, and knows the directory's
+/// clock only in whole seconds.
 pub(super) const ROUNDING: f64 = 2.6;
 /// A login that takes more seconds than this may have been decided without the account's state, for which a proxy waits
 /// only half a second.
@@ -47,13 +48,14 @@ pub(super) struct Failure {
     pub(super) name: String,
     pub(super) password: String,
     pub(super) span: Span,
-    /// Active Directory does not count the two passwords before the present one.
+    /// Whether the directory counts this failure. Active Directory does not count binds with the two previous
+    /// passwords.
     pub(super) counts: bool,
     pub(super) was_locked: bool,
     pub(super) may_lack_read: bool,
-    /// Whether this failure was in flight together with the one before it. The last known-good password is sent without
-    /// the per-account lock. Other binds wait for it, but not if it is slow, so after a change several can fail at
-    /// once.
+    /// Whether this failure was in flight together with the one before it. The password that last worked is forwarded
+    /// without taking the mutex that serializes an account's binds. Other binds wait for it, but not if it is slow, so
+    /// after a password change several can fail at once.
     pub(super) has_raced: bool,
 }
 
@@ -77,18 +79,20 @@ pub(crate) struct History {
     pub(super) failures: Vec<Failure>,
     pub(super) events: Vec<(Event, Span)>,
     pub(super) readings: Vec<(Counter, Span)>,
-    /// The latest time at which the present lock can have been set. `None` once the counter has been cleared.
+    /// The latest time at which the current lockout can have begun. `None` once the directory's failure count has been
+    /// cleared.
     pub(super) locked: Option<f64>,
-    /// When the counter was found cleared after the last lock.
+    /// When the directory's failure count was found cleared after the last lockout.
     pub(super) cleared: Option<f64>,
-    /// Whether the proxies may consider the server suspect: the known-good passwords of three names have failed while
-    /// their accounts could not be read, which looks like an outage.
+    /// Whether the proxies may suspect an outage of the server: for three names, the password that last worked has
+    /// failed while the account could not be read.
     pub(crate) may_be_suspect: bool,
     /// The lockouts that bypassed the proxies. Each consists of as many failures as the threshold.
     pub(crate) locks_elsewhere: Vec<Span>,
-    /// The number of rejections of the correct password that only the guess limit excuses.
+    /// The number of rejections of the correct password that are justified only by the guess limit.
     pub(crate) blocked: usize,
-    /// The bursts that were left to the directory, because the first read of the account was late.
+    /// The number of bursts of guesses that the proxies forwarded without protection, because their first read of the
+    /// account was late.
     pub(crate) late_first_reads: usize,
 }
 
@@ -155,7 +159,7 @@ impl History {
         is_settled && self.passwords.iter().rev().nth(later) == Some(&login.password)
     }
 
-    /// Whether the last reading before this time has shown a lock.
+    /// Whether the account was locked when the test last read its state before this time.
     pub(super) fn had_locked(&self, at: f64) -> bool {
         self.readings.iter().rfind(|(_, span)| span.ended <= at).is_some_and(|(counter, _)| counter.has_locked)
     }
@@ -190,7 +194,8 @@ impl History {
         let has_raced = successes.peek().is_some()
             && (logins.iter().all(is_late) || successes.filter(|it| it.span.ended + A_MOMENT > began).count() >= 2)
             && self.failures.last().is_some_and(|last| last.password == password && last.span.began > began);
-        // If the failures outlast a lock, a single new one locks again. So assume that the lock begins anew.
+        // If the directory keeps its failure count after a lockout, a single new failure locks the account again. So
+        // assume that the lockout begins anew.
         self.locked = self.locked.map(|_| span.ended);
         self.failures.push(Failure {
             name,
@@ -203,7 +208,7 @@ impl History {
         });
     }
 
-    /// Returns when the last event of this kind ended, or a time before the story.
+    /// Returns when the last event of this kind ended, or a time before the scenario began.
     pub(super) fn last(&self, is_meant: impl Fn(Event) -> bool) -> f64 {
         self.events.iter().rfind(|(event, _)| is_meant(*event)).map_or(f64::MIN, |(_, span)| span.ended)
     }
@@ -212,7 +217,7 @@ impl History {
         self.last(|event| matches!(event, Event::Change(_)))
     }
 
-    /// Returns when the proxies last lost all that they knew.
+    /// Returns when the proxies last lost all their state.
     pub(super) fn forgot(&self) -> f64 {
         self.last(|event| event == Event::Restart && self.setup.forgets())
     }
@@ -243,7 +248,7 @@ impl History {
             || match rights {
                 Rights::Full | Rights::NoChange => true,
                 Rights::NoPolicy => self.kind.is_active_directory() && !is_own_policy,
-                // In FreeIPA, the same permission covers the counter and the reference to the account's policy.
+                // In FreeIPA, the same permission covers the failure count and the reference to the account's policy.
                 Rights::NoCounter => self.kind != Kind::FreeIpa,
             }
     }

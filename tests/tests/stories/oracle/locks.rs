@@ -1,27 +1,27 @@
-//! Promise A: no bind that passes through the proxies locks the account. Where they cannot guarantee that, they do not
-//! report "safe".
+//! Guarantee A: no bind that passes through the proxies locks the account. Where the proxies cannot guarantee that,
+//! they do not report "safe".
 
 use super::Said;
 use super::history::{Event, Failure, History, Login, SLOW};
 use crate::setup::Rights;
 use crate::tap::Forwarded;
 
-/// Judges a lockout that was caused by binds through the proxies.
+/// Checks whether a lockout that was caused by binds through the proxies violates the guarantee.
 pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     let setup = &history.setup;
     let newest = history.failures.last().expect("a failure before the lock");
     if newest.has_raced && setup.reserve.is_some() && excuses_logins_in_flight(history, said) {
         return Ok(());
     }
-    // The last known-good password is always forwarded. If the service account cannot see the change, the proxies still
-    // treat the old password as known-good, and its failure may lock the account. That is excused only if they have
-    // warned about it.
+    // The password that last worked is always forwarded. If the service account cannot see a password change, the
+    // proxies still take the old password to be correct, and its failure may lock the account. That is acceptable only
+    // if they have warned about it.
     let was_good = history.successes.iter().any(|success| success.password == newest.password);
     if was_good && setup.rights == Rights::NoChange && said.last_attempt && !said.safe {
         return Ok(());
     }
-    // If the counter is hidden, the proxies have only their own count of failures. A flush, or a restart that loses
-    // their state, resets it while the directory may go on counting.
+    // If the directory's failure count is hidden, the proxies have only their own count. A flush, or a restart that
+    // loses their state, resets their count while the directory may go on counting.
     let overruled = history.last(|event| event == Event::Flush);
     let before = before_the_lock(history).map_or(0.0, |failure| failure.span.began);
     let lost_count = setup.rights == Rights::NoCounter && (history.forgot() > 0.0 || overruled > before);
@@ -43,9 +43,9 @@ pub(super) fn judge(history: &History, said: Said) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns true if the proxies left this burst to the directory for the reason that the manual documents, and reported
-/// it: the user's last login did not read the account, and no guess was forwarded before the time for a read had run
-/// out.
+/// Returns true if the proxies forwarded this burst of guesses without protection for the reason that the manual
+/// documents, and reported it: the user's last login did not read the account, and no guess was forwarded before the
+/// time limit for the account read had run out.
 pub(super) fn was_first_read_late(history: &History, burst: &[Login], forwarded: &[Forwarded], said: Said) -> bool {
     let Some(last_login) = history.logins.iter().rfind(|login| login.code == 0) else { return false };
     let began = burst.iter().map(|login| login.span.began).fold(f64::MAX, f64::min);
@@ -63,8 +63,8 @@ pub(super) fn excuses_logins_in_flight(history: &History, said: Said) -> bool {
     (said.too_little_room && history.setup.members > room) || (said.too_many_logins && sent_together > room)
 }
 
-/// Returns the last failure that left the account unlocked. That need not be the last but one: of several concurrent
-/// logins, some may have arrived after the lock.
+/// Returns the last failure that left the account unlocked. That need not be the second-to-last failure: of several
+/// concurrent logins, some may have arrived after the lock.
 fn before_the_lock(history: &History) -> Option<&Failure> {
     let mut failures = history.failures.iter().rev().skip(1);
     match history.readings.last() {

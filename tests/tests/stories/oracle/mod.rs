@@ -1,5 +1,5 @@
-//! The oracle: checks the guarantees against what has happened. Every rule reads the measured times in the proxy's
-//! favour, so a slow machine makes it more lenient, but causes no false alarm.
+//! The test oracle: checks the guarantees against what has happened. Every rule interprets the measured times in the
+//! proxy's favor, so a slow machine makes the checks more lenient, but causes no false alarm.
 
 pub(crate) mod guessing;
 pub(crate) mod history;
@@ -15,7 +15,7 @@ use crate::tap::{Forwarded, Span};
 pub(crate) struct Batch {
     pub(crate) logins: Vec<Login>,
     pub(crate) forwarded: Vec<Forwarded>,
-    /// What the directory showed afterwards.
+    /// The account's failure count and lock state in the directory after the logins, and when they were read.
     pub(crate) reading: (Counter, Span),
     pub(crate) said: Said,
 }
@@ -23,21 +23,21 @@ pub(crate) struct Batch {
 /// What the proxies have said about their protection.
 #[derive(Clone, Copy)]
 pub(crate) struct Said {
-    /// Whether `bindproxy_lockout_safe` was 1 when the proxies knew the account, or after a lock.
+    /// Whether `bindproxy_lockout_safe` was 1, either once the proxies had seen the account or after a lockout.
     pub(crate) safe: bool,
-    /// Whether `status` says that there are too many members for the threshold.
+    /// Whether `status` says that there are too many members for the lockout threshold.
     pub(crate) too_little_room: bool,
     /// Whether the metrics say that too many logins were in flight.
     pub(crate) too_many_logins: bool,
-    /// Whether a metric says that the last known-good password was forwarded although its failure could lock the
+    /// Whether a metric says that the password that last worked was forwarded although its failure could lock the
     /// account.
     pub(crate) last_attempt: bool,
-    /// Whether a metric says that guesses were left to the directory.
+    /// Whether a metric says that guesses were forwarded without protection.
     pub(crate) too_many_guesses: bool,
 }
 
-/// Adds logins to the history that all used one password while it was being changed. The error names the broken
-/// promise.
+/// Adds logins to the history that all used one password while it was being changed. The error names the violated
+/// guarantee.
 pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), String> {
     let Batch { logins, forwarded, reading: (counter, read), said } = batch;
     let accepted = forwarded.iter().filter(|asked| asked.code == 0).count();
@@ -56,8 +56,8 @@ pub(crate) fn judge_rotation(history: &mut History, batch: Batch) -> Result<(), 
     Ok(())
 }
 
-/// Judges a burst that has the correct password at this position, and ends the story. Returns how many of the guesses
-/// before it are known to have been checked.
+/// Checks a burst of guesses that has the correct password at the index `place`, and that ends the scenario. Returns
+/// how many of the guesses before it the attacker is known to have tested.
 pub(crate) fn judge_lucky_burst(history: &mut History, batch: Batch, place: usize) -> Result<usize, String> {
     let Batch { logins, forwarded, reading: (counter, _), said } = batch;
     judge_successes(&logins, &forwarded)?;
@@ -69,7 +69,8 @@ pub(crate) fn judge_lucky_burst(history: &mut History, batch: Batch, place: usiz
     if counter.has_locked && history.locked.is_none() {
         locks::judge(history, said)?;
     }
-    // The first and the last guess tell when a prevented lock can have begun, and for how long the burst has lasted.
+    // Record only the first and the last guess. They tell when a prevented lockout can have begun, and how long the
+    // burst has lasted.
     history.logins.extend(logins.first().into_iter().chain(logins.last()).cloned());
     guessing::judge_run(history, &logins[..place], logins[place].code == 0)
 }
@@ -83,7 +84,7 @@ fn judge_successes(logins: &[Login], forwarded: &[Forwarded]) -> Result<(), Stri
     Ok(())
 }
 
-/// Adds the batch to the history. The error names the promise that it breaks.
+/// Adds the batch of logins to the history. The error names the guarantee that the batch violates.
 pub(crate) fn judge(history: &mut History, batch: Batch) -> Result<(), String> {
     let Batch { logins, forwarded, reading: (counter, read), said } = batch;
     judge_successes(&logins, &forwarded)?;

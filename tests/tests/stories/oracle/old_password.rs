@@ -1,10 +1,11 @@
-//! Promise C: one old password costs one failed bind. And it never costs more than without `directory`.
+//! Guarantee C: one old password costs one failed bind. With account state tracking, it never costs more failures than
+//! without.
 
 use super::history::{Event, Failure, History, ROUNDING, SEEN};
 use crate::setup::{HOUR, Kind, Rights, SHORT_TTL_SECONDS};
 use crate::tap::Forwarded;
 
-/// Judges the newest failure.
+/// Checks that the newest failure is not one too many for its password.
 pub(super) fn judge(history: &History) -> Result<(), String> {
     if history.may_be_suspect {
         return Ok(());
@@ -24,8 +25,8 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
     if history.shows_state() && was_certain && is_clear(previous) && is_clear(newest) && !is_retry {
         return Err(format!("C: {} has failed twice, at {:.2} s and now", newest.password, previous.span.began));
     }
-    // Without `directory`, a failure is remembered for each spelling of the name: briefly the first time, and then for
-    // `ttlSeconds`. So a third failure under one name is always too many.
+    // Without account state tracking, a failure is cached for each spelling of the name: briefly the first time, and
+    // then for `ttlSeconds`. So a third failure under one name is always too many.
     let same_name = earlier.iter().filter(|failure| failure.name == newest.name && failure.span.began > settled);
     if !history.setup.has_short_ttls && same_name.count() >= 2 {
         return Err(format!(
@@ -36,8 +37,9 @@ pub(super) fn judge(history: &History) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the proxies must know that the failed password is the one from before the change, because it was the last to
-/// log in. Such a password needs no second try while its failure is within the policy's window.
+/// Whether the proxies must know that the failed password is the one from before the password change, because it was
+/// the last to log in. They need not forward that password a second time while its failure is within the policy's
+/// observation window.
 fn still_shows_former_password(history: &History, previous: &Failure, newest: &Failure) -> bool {
     let known_since = history.last(|event| event == Event::Flush).max(history.forgot());
     let mut logins = history.successes.iter().filter(|success| success.span.began > known_since);

@@ -1,5 +1,6 @@
-//! Promise B: the user is rejected only while guesses have used up the failure budget, and for no longer than a lockout
-//! would last. A password that has failed once is never rejected for longer than it would be without `directory`.
+//! Guarantee B: the user is rejected only while guesses have used up the failures that soft lockout allows, and for no
+//! longer than a lockout would last. A password that has failed once is never rejected for longer than it would be
+//! without account state tracking.
 
 use super::guessing::may_be_blocked;
 use super::history::{Event, Failure, History, Login, ROUNDING, SEEN};
@@ -9,7 +10,7 @@ use crate::setup::{Kind, Policy, Rights, SHORT_MAX_TTL_SECONDS};
 /// Two tries that are at least this many seconds apart look like a person who types the password again.
 const PAUSE: f64 = 1.1;
 
-/// Judges a login with the right password that did not reach the directory.
+/// Checks whether the proxies were allowed to reject a login with the correct password without forwarding it.
 pub(super) fn judge(history: &History, login: &Login) -> Result<(), String> {
     let now = login.span.began;
     let gave_up_waiting = login.code != 49 && login.was_slow();
@@ -22,8 +23,8 @@ pub(super) fn judge(history: &History, login: &Login) -> Result<(), String> {
     if is_known_as_right(history, login) {
         return Err("B: the owner is refused with a password that has logged in".to_owned());
     }
-    // Without the service account, the proxies count failures themselves, under the strictest policy of all stories in
-    // this directory.
+    // Without the service account, the proxies count failures themselves, under the strictest policy of all scenarios
+    // that share this directory.
     if !login.had_service_account {
         return Ok(());
     }
@@ -39,7 +40,8 @@ pub(super) fn assumed_policy(history: &History) -> Policy {
     let (policy, default) = (history.setup.policy, history.default);
     let longer = |one: Option<u64>, other: Option<u64>| one.zip(other).map(|(one, other)| one.max(other));
     match history.setup.rights {
-        // The proxies see the policies of all other stories in the same directory, and none is stricter than this.
+        // The proxies see the policies of all other scenarios in the same directory, and none is stricter than this
+        // one.
         Rights::NoCounter if history.kind == Kind::FreeIpa => Policy::for_good(2),
         Rights::NoPolicy if history.kind.is_active_directory() => Policy {
             threshold: policy.threshold.min(default.threshold),
@@ -93,7 +95,7 @@ fn is_known_as_right(history: &History, login: &Login) -> bool {
         && history.successes.iter().any(|success| success.password == login.password && is_heard(success.span.ended))
 }
 
-/// Returns why the budget must have an attempt left for this login, or `None` if that is not certain.
+/// Returns why soft lockout must have an attempt left for this login, or `None` if that is not certain.
 fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -> Option<String> {
     let now = login.span.began;
     let limit = policy.threshold - reserve.min(policy.threshold - 2).max(1);
@@ -107,8 +109,8 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
         return Some(format!("{counting}, and {claim}"));
     }
     let failed = history.last_failure();
-    // At OpenLDAP, OpenDJ and FreeIPA, counting starts over when a lock ends. At the others the failures outlast the
-    // lock, so one more would lock again.
+    // In OpenLDAP, OpenDJ and FreeIPA, the failure count starts over when a lockout ends. In the other directories the
+    // failures outlast the lockout, so one more would lock the account again.
     if history.locked.is_some()
         && history.setup.rights == Rights::Full
         && matches!(history.kind, Kind::OpenLdap | Kind::OpenDj | Kind::FreeIpa)
@@ -128,12 +130,12 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
     (failures + 1 < policy.threshold).then(|| format!("{counting}, {reason}, and {claim}"))
 }
 
-/// Returns why the login is entitled to the attempt that is reserved for the user, if it is.
+/// Returns why the login is entitled to the attempt that soft lockout reserves for the user, if it is.
 fn claim(history: &History, login: &Login, threshold: u32) -> Option<&'static str> {
     let mut tries = history.logins.iter().filter(|earlier| earlier.password == login.password);
-    // A password is not entitled to the reserved attempt if it has failed, unless it failed only once and before the
-    // last change. Nor is it entitled if it was sent as often as the threshold before that change, because it is then
-    // probably stored in a device.
+    // A password is not entitled to the attempt that is reserved for the user if it has failed, unless it failed only
+    // once and before the last password change. Nor is it entitled if it was sent as many times as the lockout
+    // threshold before that change, because it is then probably stored in a device.
     let earlier = tries.clone().filter(|one| one.span.began < history.changed() + SEEN).count() as u32;
     let is_seen = history.shows_state() && history.changed() + SEEN < login.span.began;
     let failures = || history.failures.iter().filter(|failure| failure.password == login.password);
@@ -146,7 +148,7 @@ fn claim(history: &History, login: &Login, threshold: u32) -> Option<&'static st
     if last_of_source.is_none_or(|last| last.code == 0 && last.password == login.password) {
         return Some("her source has not been failing");
     }
-    // No proxy has looked at a password from a blocked source.
+    // An earlier attempt from a blocked source does not count, because no proxy has looked at its password.
     let last = tries.next_back().filter(|last| last.code == 49 && !may_be_blocked(history, last))?;
     let is_remembered =
         last.span.began > history.last(|event| matches!(event, Event::Restart | Event::Flush | Event::Change(_)));
@@ -161,18 +163,19 @@ fn most_failures(history: &History, now: f64, policy: Policy) -> u32 {
     let logins = history.successes.iter().map(|success| success.span.began);
     let login = logins.filter(|began| began + history.hearing() < now).fold(f64::MIN, f64::max);
     let recently = login.max(now - SEEN);
-    // A proxy may still go by an older reading: each counter value may have held until the next reading.
+    // A proxy may still rely on an older account read, so assume that each failure count that the test saw stayed valid
+    // until the test's next read.
     let older = history.readings.iter().rposition(|(_, span)| span.ended < now - SEEN).unwrap_or(0);
     let readings = history.readings[older..].iter().filter(|(_, span)| span.began > login);
     let shown = readings.map(|(counter, _)| counter.failures).max().unwrap_or(0);
     let forwarded = history.failures.iter().filter(|failure| failure.span.ended > login);
     let unshown = forwarded.clone().filter(|failure| failure.span.ended > recently && !failure.counts);
-    // The proxies may go by their own count if the counter is hidden, or if the controllers are behind one address: one
-    // controller does not show that an unlock has cleared the failures at another.
+    // The proxies may rely on their own failure count if the directory's is hidden, or if the controllers are behind
+    // one address: one controller does not show that an unlock has cleared the failures at another.
     let counts_alone = history.setup.rights == Rights::NoCounter || history.setup.has_one_address;
     let own_count = if counts_alone { forwarded.clone().count() } else { 0 };
     // 389 DS loses failures that coincide with a password change. A proxy counts them until they should have appeared
-    // in the counter.
+    // in the directory's failure count.
     let lost = forwarded.clone().filter(|failure| failure.span.ended > recently).count();
     (shown + unshown.count() as u32).max(own_count.max(lost) as u32)
 }

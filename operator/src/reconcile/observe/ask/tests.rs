@@ -91,7 +91,7 @@ async fn each_kind_of_bad_answer_has_a_fixed_message() {
     assert_eq!(why_silent(http("404 Not Found", b"no"), true).await, "the answer has HTTP status 404");
     assert_eq!(why_silent(http("200 OK", b"<html>"), true).await, "the answer is not the status of a proxy");
     assert_eq!(why_silent(http("200 OK", b"{\"version\": 1}"), true).await, "the answer is not the status of a proxy");
-    // The sidecar of a strict mesh closes a connection from outside the mesh in this way.
+    // The sidecar of a service mesh with strict mutual TLS closes a connection from outside the mesh in this way.
     let lost = "the connection was lost; in a service mesh, exclude port 9390 from it";
     assert_eq!(why_silent(b"220 smtp.example ESMTP\r\n".to_vec(), false).await, lost);
     assert_eq!(why_silent(Vec::new(), false).await, lost);

@@ -40,7 +40,7 @@ fn sorted(of_pod: &Sidecar, deleted: Option<&str>) -> Sidecars {
 }
 
 #[test]
-fn a_pod_is_current_with_the_revision_of_0_8_0_or_of_another_namespace() {
+fn a_sidecar_is_current_with_a_revision_in_the_0_8_0_format_or_from_another_namespace() {
     for (revision, outdated) in [("a.b", 0), ("a", 0), ("c.b", 0), ("c", 1), ("c.d", 1), ("", 1)] {
         let sidecars = sorted(&sidecar(revision, &usual()), None);
         assert_eq!((sidecars.outdated.len(), sidecars.with_other_files.len()), (outdated, 0), "{revision}");
@@ -48,7 +48,7 @@ fn a_pod_is_current_with_the_revision_of_0_8_0_or_of_another_namespace() {
 }
 
 #[test]
-fn sources_differ_by_kind_name_key_or_count_but_not_by_order_or_generated_suffix() {
+fn volume_sources_differ_by_kind_name_key_or_count_but_not_by_order_or_kustomize_suffix() {
     let [same_ca, same_reader] = usual();
     let extra = json!({"secret": {"name": "old", "items": [{"key": "ca.crt", "path": "upstream-ca/dc2/ca.crt"}]}});
     for (files, expected) in [
@@ -68,13 +68,13 @@ fn sources_differ_by_kind_name_key_or_count_but_not_by_order_or_generated_suffix
 }
 
 #[test]
-fn a_current_pod_may_mount_renamed_sources() {
+fn a_pod_with_the_current_sidecar_revision_is_not_reported_for_mounting_a_renamed_secret() {
     let renamed = [ca("configMap", "ca", "ca.crt"), reader("prod-reader")];
     assert!(sorted(&sidecar("a.b", &renamed), None).with_other_files.is_empty());
 }
 
 #[test]
-fn a_deleted_pod_with_other_files_counts_until_its_grace_period_ends() {
+fn a_deleted_pod_that_mounts_outdated_secrets_is_reported_until_its_grace_period_ends() {
     let old = sidecar("c.d", &[reader("old")]);
     let stopping = sorted(&old, Some("2027-01-15T12:00:20Z"));
     assert_eq!((stopping.with_other_files.len(), stopping.outdated.len()), (1, 0));

@@ -122,7 +122,7 @@ fn pods_switch_to_the_new_ca_automatically_30_days_before_expiration() {
 }
 
 #[test]
-fn without_its_secret_a_ca_is_replaced_once_no_pod_runs() {
+fn a_ca_whose_certificate_secret_was_deleted_is_replaced_once_no_pod_runs() {
     let mut site = Site::running();
     site.missing = vec!["a"];
     site.expect("ab", "a", Some("b"));

@@ -33,7 +33,7 @@ fn reports(
 }
 
 #[test]
-fn the_worst_pod_report_determines_the_condition_and_its_origin_is_named() {
+fn the_worst_pod_report_determines_each_account_condition_and_the_message_names_its_server() {
     check("all is well", &reading_accounts(), "AccountStateReadable=True/Readable LockoutSafe=True/Safe");
     assert_eq!(
         message(&reading_accounts(), ConditionType::LockoutSafe),
@@ -87,7 +87,7 @@ fn other_domains_or_a_down_server_make_lockout_safe_unknown_unless_there_is_a_kn
 }
 
 #[test]
-fn messages_name_the_secret_instead_of_files() {
+fn condition_messages_name_the_credentials_secret_instead_of_configuration_file_fields() {
     let shown = |text: &str, anonymous: bool| {
         let case = (0..3).fold(reading_accounts(), |case, pod| {
             case.with_pod(pod, reports(0, Some(AccessReason::NoRights), Some(text), SAFE))
@@ -117,7 +117,7 @@ fn messages_name_the_secret_instead_of_files() {
 }
 
 #[test]
-fn the_conditions_are_unknown_until_a_pod_reports_on_accounts() {
+fn account_state_readable_and_lockout_safe_are_unknown_until_a_pod_reports_on_accounts() {
     let silent = reading_accounts().with_pod(0, silent).with_pod(1, silent).with_pod(2, silent);
     check("silent", &silent, "AccountStateReadable=Unknown/NotAnswered LockoutSafe=Unknown/NotAnswered");
     check("none", &Case::new(), "AccountStateReadable=Unknown/NoPods LockoutSafe=Unknown/NoPods");

@@ -1,4 +1,4 @@
-//! The conditions in a single situation.
+//! Tests of the conditions that a single reconcile computes.
 
 use super::*;
 
@@ -122,7 +122,7 @@ fn available_tolerates_one_unready_pod_and_names_the_cause() {
 }
 
 #[test]
-fn a_pod_restart_does_not_affect_progressing_or_config_applied() {
+fn a_pod_restart_does_not_change_the_progressing_or_config_applied_condition() {
     check(
         "a pod restarts",
         &Case::settled().with_pod(1, just_created),
@@ -226,7 +226,7 @@ fn a_pod_that_rejects_the_configuration_or_lacks_a_volume_is_named() {
 }
 
 #[test]
-fn upstreams_healthy_reports_the_common_cause_or_else_degraded_or_all_down() {
+fn the_upstreams_healthy_reason_is_the_common_cause_of_failures_or_else_degraded_or_all_down() {
     use UpstreamReason::{
         ConnectFailed, ConnectTimeout, DNSFailed, DatabaseUnavailable, EntriesMissing, Healthy, HeldByClients,
         LoginsFail, PointsAtItself, TLSVerifyFailed, Unavailable,

@@ -35,7 +35,7 @@ fn a_later_directory_outage_does_not_affect_ready_even_after_new_pods_or_an_upgr
 }
 
 #[test]
-fn without_sidecars_ready_waits_for_the_members_first_contact_unless_it_cannot_run() {
+fn before_any_sidecar_runs_ready_waits_for_the_operators_pod_to_reach_the_directory_if_it_can() {
     let with = |change: fn(&mut PodObservation), sidecars| {
         everywhere(with_sidecars(sidecars, |_| ()), untrusted)
             .with(|case| case.observation.member = Some(member(change)))

@@ -1,4 +1,4 @@
-//! `LockoutSafe` with pods that do not share their cache, and with sidecars whose cache does not last.
+//! `LockoutSafe` with pods that do not share their cache, and with sidecars whose cache is lost when they all stop.
 
 use super::sidecars::{member, with_sidecars};
 use super::*;
@@ -46,7 +46,7 @@ fn new_pods_count_as_isolated_only_if_their_cluster_certificate_has_expired() {
 }
 
 #[test]
-fn sidecars_need_the_operators_member_for_lockout_safe_but_not_for_ready() {
+fn with_sidecars_lockout_safe_requires_the_operators_member_pod_but_ready_does_not() {
     let with = |member| with_threshold(with_sidecars(2, |_| ()), 5).with(|case| case.observation.member = Some(member));
     check("running", &with(member(|_| ())), "Ready=True/Ready LockoutSafe=True/Safe");
     check("starting", &with(member(just_created)), "Ready=True/Ready LockoutSafe=Unknown/Pending");

@@ -39,7 +39,7 @@ fn at(seconds: i64) -> Timestamp {
     Timestamp::from_second(NOON + seconds).unwrap()
 }
 
-/// A situation. Tests start from [`Case::healthy`] and change it.
+/// The inputs from which a status is computed. Tests start from [`Case::healthy`] and change it.
 #[derive(Clone, Debug)]
 struct Case {
     previous: BindProxyStatus,
@@ -166,7 +166,7 @@ fn spec(replicas: i32) -> BindProxySpec {
     .unwrap()
 }
 
-/// Each TTL gives another hash.
+/// Returns `spec` as validated, with a configuration hash that differs for each cache TTL.
 fn validated(spec: &BindProxySpec) -> ValidatedBindProxy {
     ValidatedBindProxy {
         identity: identity(4),

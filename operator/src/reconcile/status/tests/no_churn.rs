@@ -1,4 +1,5 @@
-//! For any situation: a second status equals the first, and every condition is present and well-formed.
+//! For any spec and state of the pods: computing the status again gives the same result, and every condition is present
+//! and well-formed.
 
 use proptest::prelude::*;
 
@@ -151,7 +152,7 @@ proptest! {
                 && let Some(peers) = expected.conditions.iter_mut().find(|one| one.reason == "Joining")
             {
                 peers.reason = "Partitioned".to_owned();
-                // `LockoutSafe` starts to count the isolated groups at the same moment.
+                // When the pods count as partitioned, `LockoutSafe` starts to count their isolated groups.
                 let verdict = condition_of(second, ConditionType::LockoutSafe);
                 if verdict.message.contains("isolated groups") {
                     *expected.conditions.iter_mut().find(|one| one.type_ == "LockoutSafe").unwrap() = verdict;

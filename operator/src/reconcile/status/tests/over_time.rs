@@ -102,7 +102,7 @@ fn a_rollout_without_a_new_pod_for_ten_minutes_is_stalled_and_says_why() {
     };
     let case = next_reconcile(Case::settled(), 30, stuck);
     check("just begun", &case, "Progressing=True/RollingUpdate");
-    // The rollout began at 90, and the pod was created at 100.
+    // The rollout began at second 90, and the pod was created at second 100.
     let case = next_reconcile(case, 609, |_| {});
     check("one second before", &case, "Progressing=True/RollingUpdate");
     let case = next_reconcile(case, 1, |_| {});

@@ -18,7 +18,7 @@ fn reports(up: [bool; 2], active: u64) -> impl FnOnce(&mut PodObservation) {
 }
 
 #[test]
-fn a_target_that_one_pod_does_not_reach_is_named() {
+fn a_relay_target_that_one_pod_does_not_reach_is_named_in_the_condition() {
     let all = |up: [[bool; 2]; 3]| {
         let [first, second, third] = up.map(|up| reports(up, 0));
         Case::settled().with_pod(0, first).with_pod(1, second).with_pod(2, third)

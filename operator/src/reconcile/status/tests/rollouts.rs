@@ -27,7 +27,7 @@ fn rollout_with_pod_kept_unready(server: UpstreamHealth) -> Case {
 }
 
 #[test]
-fn a_pod_that_is_kept_unready_stalls_the_rollout_once_its_checks_have_failed() {
+fn a_new_pod_stalls_the_rollout_once_its_health_checks_have_failed_and_keep_it_unready() {
     let starting = rollout_with_pod_kept_unready(UpstreamHealth { pending: true, ..up("dc1") });
     check("its first checks", &starting, "Progressing=True/RollingUpdate");
 

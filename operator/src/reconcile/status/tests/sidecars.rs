@@ -81,7 +81,7 @@ fn a_rejected_spec_keeps_the_published_sidecar() {
 }
 
 #[test]
-fn a_pod_that_mounts_other_files_is_pending_even_if_it_reports_the_current_hash() {
+fn config_applied_is_pending_if_a_pod_has_the_current_config_hash_but_mounts_outdated_secrets() {
     let case = with_sidecars(2, |sidecars| sidecars.with_other_files = vec![to_update("corp-1")]);
     let case = case.with(|case| case.previous = with_sidecars(2, |_| ()).status());
     check("other files", &case, "Ready=False/ConfigPending ConfigApplied=False/Pending");
@@ -89,7 +89,7 @@ fn a_pod_that_mounts_other_files_is_pending_even_if_it_reports_the_current_hash(
 }
 
 #[test]
-fn a_paused_spec_that_names_other_files_is_not_ready() {
+fn a_paused_bind_proxy_is_not_ready_if_its_spec_and_its_sidecar_name_different_secrets() {
     let paused = |change: fn(&mut Sidecars)| with_sidecars(2, change).with(|case| case.spec.paused = true);
     check("the same", &paused(|_| ()), "Ready=True/Paused");
     let with_secret = paused(|sidecars| {
@@ -108,7 +108,7 @@ fn an_outdated_pod_that_cannot_mount_its_files_is_named_with_the_fix() {
 }
 
 #[test]
-fn misplaced_sidecars_are_named_in_a_warning() {
+fn sidecars_that_start_late_or_use_the_host_network_are_named_in_a_warning() {
     let case = with_sidecars(2, |sidecars| {
         sidecars.starting_late = vec![to_update("corp-0")];
         sidecars.on_host_network = vec![to_update("corp-1")];
@@ -120,7 +120,7 @@ fn misplaced_sidecars_are_named_in_a_warning() {
 }
 
 #[test]
-fn only_sidecars_report_the_number_of_labeled_pods() {
+fn the_status_has_the_number_of_labeled_pods_only_in_sidecar_mode() {
     let case = with_sidecars(4, |sidecars| sidecars.missing = vec![to_update("corp-9")]);
     assert_eq!((case.status().labeled_pods, Case::healthy().status().labeled_pods), (Some(5), None));
 }

@@ -19,7 +19,8 @@ use crate::time::ProcessTick;
 const MAX_WITNESSES: usize = 32;
 /// A single lockout may be a coincidence: an administrator or another replica can set the lock while a bind fails.
 /// Trusting it would throttle every user after a typo. So a single one counts only from this number of failures, and
-/// lowers the threshold only for [`SINGLE_LOCKOUT_LIFETIME`]. Two alike have neither limit.
+/// lowers the threshold only for [`SINGLE_LOCKOUT_LIFETIME`]. Once two accounts have been locked equally early, neither
+/// limit applies.
 const LOWEST_SINGLE_THRESHOLD: u32 = 3;
 const SINGLE_LOCKOUT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -42,7 +43,8 @@ struct LockoutWitness {
     is_confirmed: bool,
 }
 
-/// The early lockouts at all servers. Replicas have the same policies, so what one shows applies to all.
+/// The lockouts, at all servers, that came after fewer failures than expected. Replicas have the same policies, so what
+/// one shows applies to all.
 #[derive(Debug, Default)]
 pub struct EarlyLockouts(Vec<LockoutWitness>);
 
@@ -72,8 +74,8 @@ impl LockoutWitness {
 }
 
 impl EarlyLockouts {
-    /// Records a read of an account. `before` is set if the read followed a rejected bind. Returns true if a survey
-    /// should follow.
+    /// Records a read of an account. `before` is set if the read followed a rejected bind. Returns true if the server's
+    /// policies should be read again soon.
     pub fn note(
         &mut self,
         server: &Arc<str>,
@@ -124,17 +126,17 @@ impl EarlyLockouts {
         self.0.len() < MAX_WITNESSES
     }
 
-    /// Returns true if the next survey of this server should come early.
+    /// Returns true if the next policy discovery of this server should come early.
     pub fn is_pending(&self, server: &str) -> bool {
         self.0.iter().any(|it| it.is_pending(server))
     }
 
-    /// Returns the policies that a survey must have read before [`Self::apply`].
+    /// Returns the policies that the policy discovery must have read before [`Self::apply`].
     pub fn policy_dns(&self) -> Vec<String> {
         self.0.iter().filter(|it| it.has_evidence()).filter_map(|it| it.lockout.policy_dn.clone()).collect()
     }
 
-    /// Returns the accounts that a survey must read for [`Self::note_second_read`].
+    /// Returns the accounts that the policy discovery must read for [`Self::note_second_read`].
     ///
     /// A consumer that forwards failures to its provider shows them a moment later. Until then, a lock that it ignores
     /// looks enforced.

@@ -42,7 +42,8 @@ fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &Acc
     lockouts.note(&Arc::from("server"), after, before.map(BeforeRejection::of), ProcessTick(0));
 }
 
-/// Returns the threshold that a survey has lowered the policy to.
+/// Returns the lowered lockout threshold that the proxy assumes after it applies the observed early lockouts to this
+/// server's policies.
 fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> Option<u32> {
     lockouts.apply(server, &mut directory, ProcessTick(0));
     let threshold = directory.policies.strictest()?.policy()?.max_failures;
@@ -102,7 +103,7 @@ fn watch(lockouts: &mut EarlyLockouts, directory: &Directory, dn: &str, failures
 }
 
 #[test]
-fn a_threshold_of_two_needs_two_lockouts_and_one_of_one_is_never_assumed() {
+fn an_assumed_threshold_is_lowered_to_two_only_after_two_early_lockouts_and_never_to_one() {
     let lax = directory("TRUE", "9", CHANGED);
     for (failures, expected) in [(1, [None, None]), (2, [None, Some(2)]), (3, [Some(3), Some(3)])] {
         let mut lockouts = EarlyLockouts::default();
@@ -115,7 +116,7 @@ fn a_threshold_of_two_needs_two_lockouts_and_one_of_one_is_never_assumed() {
 }
 
 #[test]
-fn a_single_lockout_lowers_the_threshold_for_a_day_and_a_second_one_for_good() {
+fn one_early_lockout_lowers_the_assumed_threshold_for_a_day_and_a_second_one_permanently() {
     const DAY: u64 = 24 * 60 * 60 * 1_000;
     let lax = directory("TRUE", "9", CHANGED);
     let threshold_at = |lockouts: &mut EarlyLockouts, now| {
@@ -134,7 +135,7 @@ fn a_single_lockout_lowers_the_threshold_for_a_day_and_a_second_one_for_good() {
 }
 
 #[test]
-fn an_observed_lockout_applies_to_all_servers_until_a_policy_explains_it() {
+fn an_early_lockout_lowers_the_threshold_at_all_servers_until_a_readable_policy_explains_it() {
     let lax = directory("TRUE", "9", CHANGED);
     let mut lockouts = EarlyLockouts::default();
     note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], &[])), &locked(&lax, &BURST));
@@ -146,7 +147,7 @@ fn an_observed_lockout_applies_to_all_servers_until_a_policy_explains_it() {
 }
 
 #[test]
-fn a_possibly_ignored_lock_is_evidence_only_once_the_directory_no_longer_counts_failures() {
+fn a_lock_that_slapd_may_ignore_lowers_the_threshold_only_once_slapd_stops_counting_failures() {
     let ignoring = directory("FALSE", "3", CHANGED);
     let after = locked(&ignoring, &SLOW);
     let late = DirectoryTime::from_generalized("20261217190003Z");

@@ -56,7 +56,8 @@ fn of_configuration(entry: &Entry) -> Option<PasswordPolicy> {
 
 /// A subentry inherits what it leaves out from the default policy. Unlike at OpenLDAP, `pwdLockout` has no effect.
 ///
-/// The window of a default policy that never locks is not kept, so failures are then taken never to expire.
+/// The proxy does not store the observation window of a default policy that never locks, so a subentry that inherits it
+/// is assumed never to expire failures.
 pub(in crate::account) fn of_subentry(entry: &Entry, policies: &Policies) -> Option<PasswordPolicy> {
     if !entry.has_value("objectClass", "pwdPolicy") {
         return None;

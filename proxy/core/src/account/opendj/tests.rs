@@ -66,7 +66,7 @@ fn opendj_is_recognized_by_its_version_and_not_by_a_class_shared_with_related_se
 }
 
 #[test]
-fn account_state_is_the_same_with_a_configured_and_a_discovered_default_policy() {
+fn account_state_is_the_same_whether_the_default_policy_is_configured_or_read_from_opendj() {
     for directory in [with_written(Some(lockout(5, None))), with_config_read()] {
         for (rdn, expected) in [
             ("uid=open", (Some(2), Lock::Open, AccountStatus::Usable)),

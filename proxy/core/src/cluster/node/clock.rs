@@ -14,7 +14,7 @@ use crate::time::{MAX_CLOCK_JUMP, Tick};
 pub(super) struct Alignment {
     /// Another member's time was adopted while joining.
     adopted: bool,
-    /// The time at the end of the last step. The timer causes a step every half second.
+    /// The time at which this node last finished processing an event. The timer causes an event every half second.
     pub(super) last_step: Option<Tick>,
 }
 
@@ -49,8 +49,9 @@ impl Node {
             self.restoring.follow_clock(step.now, theirs);
         }
         if jumps {
-            // Two clusters met for the first time, or a machine was asleep, so the order of facts is unknown. Dropping
-            // the failures costs additional attempts, but never rejects a correct password.
+            // Two clusters met for the first time, or a machine was asleep, so the order of cached failures and
+            // password changes is unknown. Dropping the cached failures costs additional attempts, but never rejects a
+            // correct password.
             if step.cache.after_clock_jump(step.now.until(theirs), theirs) > 0 {
                 step.count(MetricEvent::ClockJumped);
             }

@@ -10,7 +10,8 @@ impl Node {
         let (links, message) = match query {
             Some(body) => (self.members.dialled_links(), Message::Query { number, body }),
             None => {
-                // A member without a common key was sent no facts, so there is nothing to wait for.
+                // A member without a common hashing key was sent no cache entries, so there is no need to wait until it
+                // has processed them.
                 let keys = self.settings.keys;
                 let told = self.members.iter().filter_map(|member| member.channel(&keys));
                 (told.collect(), Message::Barrier { number })
@@ -19,7 +20,8 @@ impl Node {
         self.send(step, links, message);
     }
 
-    /// Notes that a member has processed everything that was sent before a barrier.
+    /// Notes that a member has answered a `Barrier` message, which means that it has processed everything that was sent
+    /// to it earlier.
     pub(super) fn on_barrier_passed<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, number: u64) {
         if number == leave::BARRIER {
             self.leaving.forget(link);

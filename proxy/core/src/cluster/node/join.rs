@@ -1,9 +1,9 @@
-//! The start of a run: copies what the other members know before this node serves clients.
+//! Joining a cluster at startup: copies the other members' caches before this node serves clients.
 //!
-//! The node takes a snapshot from one member, and then compares with a second member to get any facts that the first
-//! lacked. It waits at most [`JOIN_TIMEOUT_BEATS`]. Before it serves clients, it waits briefly for members that are
-//! joining at the same time: until they know of each other, each would coordinate every name, and try the same password
-//! at the directory.
+//! The node takes a snapshot from one member, and then compares with a second member to get any cache entries that the
+//! first lacked. It waits at most [`JOIN_TIMEOUT_BEATS`]. Before it serves clients, it waits briefly for members that
+//! are joining at the same time: until they know of each other, each would coordinate every name, and try the same
+//! password at the directory.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::{self, Beat, Member};
@@ -11,15 +11,16 @@ use super::super::message::{MemberPhase, Message};
 use super::{Node, NodeStep};
 use crate::store::Fact;
 
-/// Beats after which a node stops joining and starts with the facts that it has: 10 s.
+/// Timer beats after which a node stops joining and starts with the cache entries that it has: 10 s.
 const JOIN_TIMEOUT_BEATS: u64 = 20;
-/// Beats until a node stops waiting for the members that it dialled to dial it back: 2 s.
+/// Timer beats until a node stops waiting for the members that it dialled to dial it back: 2 s.
 pub(super) const DIAL_BACK_TIMEOUT_BEATS: u64 = 4;
-/// Beats that a node which has joined waits for others that are joining: 2 s.
+/// Timer beats that a node which has joined waits for others that are joining: 2 s.
 const OTHER_JOINERS_TIMEOUT_BEATS: u64 = 4;
-/// The maximum number of facts that are exported from the cache at once.
+/// The maximum number of entries that are exported from the cache at once.
 const FACTS_PER_EXPORT: usize = 512;
-/// Bytes of one fact in a snapshot, estimated generously. The verdict of a failure is added.
+/// The size in bytes of one cache entry in a snapshot, estimated generously. For a failure, the size of the directory's
+/// response is added.
 const FACT_BYTES: usize = 128;
 /// The maximum size in bytes of one part of a snapshot, by the same estimate. A frame holds 256 KiB.
 const MAX_PART_BYTES: usize = 192 * 1024;
@@ -36,7 +37,7 @@ enum JoinStage {
     #[default]
     Searching,
     Snapshot(LinkId),
-    /// The first member has sent everything.
+    /// The first member has sent its whole snapshot of the cache.
     Complete {
         from: LinkId,
     },
@@ -92,7 +93,7 @@ impl Node {
                     .any(|member| member.phase == MemberPhase::Joined && members::share_a_key(&keys, &member.keys));
                 let is_first_to_serve = nobody && self.joining.others.is_some_and(|others| met >= others);
                 // Suppose one of two pods crashes, and the other is told to stop while the first restarts. The only
-                // copy of the cluster's facts is then on a member that is leaving. If there is no such member, this is
+                // copy of the cluster's cache is then on a member that is leaving. If there is no such member, this is
                 // the cluster's first start.
                 let last_holder = self
                     .members
@@ -119,8 +120,8 @@ impl Node {
             JoinStage::Comparing(link) => self.syncs.is_over(link),
             JoinStage::Snapshot(_) | JoinStage::AwaitingOtherJoiners { .. } | JoinStage::Over => false,
         };
-        // A member without a connection to this node cannot ask it for leases, so binds of its clients and of this
-        // node's would reach the directory concurrently.
+        // A member without a connection to this node cannot ask it for permission to forward a bind, so binds of its
+        // clients and of this node's would reach the directory concurrently.
         let has_not_dialled_back = |member: &Member| member.dialled.is_some() && member.accepted.is_none();
         let is_dialled_back = self.beat.0 >= DIAL_BACK_TIMEOUT_BEATS || !self.members.iter().any(has_not_dialled_back);
         if has_everything && is_dialled_back {
@@ -142,7 +143,7 @@ impl Node {
         self.restore(step);
         step.cache.resume_suspicion(step.now);
         step.effects.push(NodeEffect::MembersChanged);
-        // The snapshot may lack facts that a member learned while it had no connection to this node.
+        // The snapshot may lack cache entries that a member learned while it had no connection to this node.
         self.sync_with_all_members();
         self.joining.stage = JoinStage::AwaitingOtherJoiners { since: self.beat, complete };
         self.await_other_joiners(step, self.beat, complete);
@@ -170,14 +171,15 @@ impl Node {
             return;
         }
         match next {
-            // Requested before this part is merged, so that the other side works meanwhile.
+            // The next part of the snapshot is requested before this one is merged, so that the other member works
+            // meanwhile.
             Some(cursor) => self.send(step, vec![link], Message::SnapshotRequest { cursor }),
             None => self.joining.stage = JoinStage::Complete { from: link },
         }
         self.merge(step, link, facts);
     }
 
-    /// Sends a part of everything that this node knows.
+    /// Sends one part of a snapshot of this node's cache.
     pub(super) fn send_snapshot<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, cursor: u64) {
         let mut facts = Vec::new();
         let mut bytes = 0;
@@ -197,7 +199,7 @@ impl Node {
     }
 }
 
-/// Estimates how many bytes a fact takes on the wire.
+/// Estimates how many bytes a cache entry takes on the wire.
 fn estimated_bytes(fact: &Fact) -> usize {
     match fact {
         Fact::Failure(failure) => FACT_BYTES + failure.verdict.len(),

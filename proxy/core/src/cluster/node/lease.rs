@@ -1,8 +1,9 @@
 //! Single-flight across the cluster: the member that coordinates a name grants a lease, so that only one member at a
 //! time tries a password at the directory.
 //!
-//! The coordinator uses the single-flight mechanism of its own cache, where another member's attempt leads or waits
-//! just like a local session's. The outcome is gossiped as facts; the conclusion message only releases the waiters.
+//! The coordinator uses the single-flight mechanism of its own cache, where another member's attempt is forwarded or
+//! waits just like a local session's. The outcome is gossiped as cache entries; the `Concluded` message only releases
+//! the waiting binds.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -23,7 +24,7 @@ const MAX_GRANTS: usize = 100_000;
 pub(super) struct Leases {
     /// The pending lease requests that this node has sent to other members for its sessions.
     asked: BTreeMap<AskId, LeaseRequest>,
-    /// Leases that other members hold from this node.
+    /// Leases (permissions to forward a bind) that this node has granted to other members.
     granted: BTreeMap<GrantKey, Grant>,
     /// Attempts of other members that wait in this node's cache.
     parked: HashSet<PeerWaiter>,
@@ -35,16 +36,17 @@ struct LeaseRequest {
     /// The name key as it was sent to the coordinator.
     name: NameKey,
     digest: Digest,
-    /// The last purge that this node knew of when it asked.
+    /// The last time that the cached failures of the name were cleared, as far as this node knew when it asked.
     known_purge: EventTime,
     granted: bool,
-    /// A fact known here invalidates a failure that the coordinator holds, so a verdict from the coordinator's store is
-    /// outdated.
+    /// True if this node knows of an event, such as a password change, that invalidates a failure that the coordinator
+    /// has cached. A response from the coordinator's cache is then outdated.
     is_voided: bool,
 }
 
 impl LeaseRequest {
-    /// Returns true if the coordinator's verdict may be about an attempt that this node knows to be outdated.
+    /// Returns true if the directory response that the coordinator passes on may belong to an attempt that this node
+    /// knows to be outdated.
     ///
     /// For example, a user tries a new password a moment too early at member A, and again at member B, where the bind
     /// waits for A's attempt. Then B learns of the password change. A third bind at B would wait for the second, and be
@@ -64,7 +66,8 @@ struct Grant {
 }
 
 impl Leases {
-    /// Records that `sender` sent a failure that a fact known here invalidates.
+    /// Records that `sender` sent a cached failure that this node knows to be invalid, for example because of a
+    /// password change.
     pub(super) fn note_voided_failure(&mut self, sender: NodeId, digest: &Digest) {
         for asked in self.asked.values_mut().filter(|asked| asked.coordinator == sender && asked.digest == *digest) {
             asked.is_voided = true;
@@ -87,7 +90,8 @@ impl Node {
     /// Asks the coordinator of the name on behalf of a session.
     pub(super) fn request_lease<S>(&mut self, step: &mut NodeStep<'_, S>, ask: AskId, credential: &Credential) {
         let permission = match self.coordinators.coordinator_of(credential) {
-            // This node coordinates the name by now, and the session already holds a lease of this node's cache.
+            // This node coordinates the name by now, and the session already has permission from this node's own cache
+            // to forward the bind.
             Coordinator::Myself => Permission::Free,
             Coordinator::Other(coordinator) => match self.members.get(coordinator).and_then(|member| member.dialled) {
                 None => Permission::Unable,
@@ -98,9 +102,9 @@ impl Node {
                     let asked =
                         LeaseRequest { coordinator, name, digest, known_purge, granted: false, is_voided: false };
                     self.leases.asked.insert(ask, asked);
-                    // Send recent purges first. The user may have just set this password through this member, and a
-                    // coordinator that does not know that yet would make the bind wait for the rejection of an attempt
-                    // from before the change.
+                    // First send the recent events that cleared the name's cached failures. The user may have just set
+                    // this password through this member, and a coordinator that does not know that yet would make the
+                    // bind wait for the rejection of an attempt from before the change.
                     let facts = step.cache.shards().recent_purges(&name, self.settings.lease_life, step.now);
                     if !facts.is_empty() {
                         self.send(step, vec![link], Message::Facts { sent: step.now, facts });
@@ -143,7 +147,7 @@ impl Node {
         ask: AskId,
         answer: LeaseAnswer,
     ) {
-        // An unknown request has been withdrawn, which the coordinator knows or will learn.
+        // If this node does not know the lease request, it has withdrawn it, which the coordinator knows or will learn.
         let Some(asked) = self.leases.asked.get_mut(&ask).filter(|asked| asked.coordinator == coordinator) else {
             return;
         };
@@ -193,8 +197,9 @@ impl Node {
         let decision = step.cache.decide(&credential, Source::local(), step.now, || Waiter::Peer(waiter));
         let answer = match decision {
             Decision::Answer(verdict) => {
-                // The member would not ask if it had this failure, so the push was lost. It needs the failure to tell
-                // whether the verdict is outdated, so this message must not be lost again.
+                // The member would not ask if it had this cached failure, so the gossip message was lost. The member
+                // needs the failure to tell whether the cached response is outdated, so this message must not be lost
+                // again.
                 if let Some(failure) = step.cache.failure(&name, &digest, step.now) {
                     let facts = vec![Fact::Failure(failure)];
                     self.send(step, vec![link], Message::Facts { sent: step.now, facts });
@@ -210,7 +215,7 @@ impl Node {
         self.send(step, vec![link], Message::Answer { ask, answer });
     }
 
-    /// Hands a lease of this node's cache to another member.
+    /// Gives another member a lease (permission to forward a bind) that this node's cache has issued.
     fn grant(&mut self, key: GrantKey, lease: Lease) -> LeaseAnswer {
         if !lease.is_shared() {
             return LeaseAnswer::Free;
@@ -260,7 +265,8 @@ impl Node {
         }
     }
 
-    /// Notifies another member that its waiting attempt has received a verdict or the lease.
+    /// Notifies another member that its waiting attempt has received the directory's response to an identical bind, or
+    /// permission to forward its own.
     pub(super) fn on_peer_waiter_released<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
@@ -272,12 +278,14 @@ impl Node {
         }
     }
 
-    /// Sends a waiting member its verdict or its lease. Returns the lease if the member no longer waits.
+    /// Sends a waiting member the directory's response to an identical bind, or the lease that lets it forward its own.
+    /// Returns the lease if the member no longer waits.
     fn pass_on<S>(&mut self, step: &mut NodeStep<'_, S>, waiter: PeerWaiter, release: Release) -> Option<Lease> {
         let channel = self.members.get(waiter.node).and_then(|member| member.accepted);
         let waits = self.leases.parked.remove(&waiter);
         let (link, answer) = match (channel.filter(|_| waits), release) {
-            // A verdict that is too long to send is encoded as `Free`.
+            // A directory response that is too long to send is encoded as `Free`, which tells the member to ask the
+            // directory itself.
             (Some(link), Release::Answer(verdict)) => (link, LeaseAnswer::Verdict(verdict)),
             (Some(link), Release::Forward(lease)) => (link, self.grant((waiter.node, waiter.ask), lease)),
             (None, Release::Answer(_)) | (_, Release::Turn) => return None,

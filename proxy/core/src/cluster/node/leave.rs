@@ -1,19 +1,21 @@
-//! The end of a run: the node grants no new leases, hands over its facts and announces its departure.
+//! Leaving a cluster at shutdown: the node stops coordinating binds, hands over its cache entries, and announces its
+//! departure.
 
 use super::super::event::{LinkId, NodeEffect};
 use super::super::members::Beat;
 use super::super::message::{MemberPhase, Message};
 use super::{Node, NodeStep};
 
-/// The number of the barrier that a leaving node waits for. Gathers count up from 0 and never reach it.
+/// The number of the `Barrier` message with which a leaving node asks the other members to confirm that they have
+/// processed its messages. The numbers of admin API queries count up from 0 and never reach it.
 pub(super) const BARRIER: u64 = u64::MAX;
-/// Beats that the other members have to process the last facts: 2 s.
+/// Timer beats that the other members have to process the leaving node's last cache entries: 2 s.
 const LEAVE_TIMEOUT_BEATS: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Leaving {
     since: Option<Beat>,
-    /// Connections on which the barrier has not been answered yet.
+    /// Connections whose member has not yet confirmed that it has processed all of this node's messages.
     waiting: Vec<LinkId>,
     done: bool,
 }

@@ -1,10 +1,10 @@
 //! A member of the cluster as a pure state machine: events in, effects out. No sockets, no clock, no tasks.
 //!
-//! * `push` is the gossip, which sends new facts to all members, and `sync` the anti-entropy, which finds the facts
-//!   that gossip has missed.
+//! * `push` is the gossip, which sends new cache entries to all members, and `sync` the anti-entropy, which finds the
+//!   entries that gossip has missed.
 //! * `lease` is the single-flight across members.
 //! * `clock` aligns the members' clocks.
-//! * `join` and `leave` begin and end a run, and `restore` brings in the state file.
+//! * `join` and `leave` handle startup and shutdown, and `restore` brings in the state file.
 //! * `gather` queries every member on behalf of the admin API, and `searches` serves the search cache.
 
 mod clock;
@@ -29,7 +29,7 @@ use super::waiter::Waiter;
 use crate::store::BindCache;
 use crate::time::Tick;
 
-/// Beats between two pings on a connection: 2 s.
+/// Timer beats between two pings on a connection: 2 s.
 const PING_INTERVAL_BEATS: u64 = 4;
 
 /// The identity and settings of this node.
@@ -42,7 +42,7 @@ pub struct NodeSettings {
     pub name: String,
     pub port: u16,
     pub keys: KeyIds,
-    /// A coordinator revokes a lease after this time.
+    /// A coordinator revokes a lease (permission to forward a bind) after this time.
     pub lease_life: Duration,
 }
 
@@ -61,11 +61,11 @@ pub struct Node {
     joining: join::Joining,
     restoring: restore::Restoring,
     leaving: leave::Leaving,
-    /// The end of the last write or flush through this node.
+    /// The time at which the last directory write or cache flush through this node ended.
     last_change: Option<Tick>,
 }
 
-/// The inputs of one step, and the effects that it produces.
+/// The inputs for processing one event, and the effects that the event produces.
 struct NodeStep<'a, S> {
     cache: &'a BindCache<Waiter<S>>,
     now: Tick,
@@ -138,7 +138,7 @@ impl Node {
         step.effects
     }
 
-    /// Sends the facts that were collected since the last flush.
+    /// Sends the other members the cache entries that were collected since the last call.
     #[must_use = "effects must be performed"]
     pub fn flush<S>(&mut self, cache: &BindCache<Waiter<S>>, now: Tick) -> Vec<NodeEffect<S>> {
         let mut step = NodeStep { cache, now, effects: Vec::new() };
@@ -191,13 +191,14 @@ impl Node {
         self.align_with_joiner(step, hello);
         step.effects.push(NodeEffect::MembersChanged);
         self.recompute_coordinators(step);
-        // The greeting was written before the connection counted as up, and may be outdated.
+        // The `Hello` message was written before the connection counted as up, so the phase and keys in it may be
+        // outdated.
         self.send(step, vec![link], Message::Update { phase: self.phase, keys: self.settings.keys });
         if direction == Direction::Dialled {
             self.repeat_changes(step, link);
         }
-        // From now on, this node pushes new facts to the member. A comparison transfers the facts that were learned
-        // earlier.
+        // From now on, this node pushes new cache entries to the member. A comparison of the two caches transfers the
+        // entries that were learned earlier.
         if direction == Direction::Dialled && self.phase == MemberPhase::Joined {
             self.syncs.want(link);
         }
@@ -272,7 +273,8 @@ impl Node {
             }
             Message::Reply { number, body } => self.on_reply(step, link, number, body),
             Message::Ping { now, number } => {
-                // A member without a common key sends nothing that could be rejected, so the alert would never fire.
+                // A member without a common hashing key sends no cache entries that could be rejected. Count its pings
+                // instead, or the alert about mismatched keys would never fire.
                 if !shares_a_key {
                     step.count(MetricEvent::RefusedKey);
                 }
@@ -303,7 +305,7 @@ impl Node {
         self.recompute_coordinators(step);
         let Some(channel) = channel else { return };
         if rotated {
-            // With the new keys, the member may be able to use facts that it could not use before.
+            // With the new keys, the member may be able to use cache entries that it could not use before.
             self.syncs.want(channel);
         }
         if joined {
@@ -363,8 +365,8 @@ impl Node {
         self.send(step, links, Message::Ping { now, number });
     }
 
-    /// Sends a message, after all facts that were learned before it. A member must receive a failure before the message
-    /// that ends its attempt, and a flush before the barrier that follows it.
+    /// Sends a message, after all cache entries that were learned before it. A member must receive a failure before the
+    /// message that ends the bind attempt, and a flush before the `Barrier` message that asks it to confirm the flush.
     fn send<S>(&mut self, step: &mut NodeStep<'_, S>, links: Vec<LinkId>, message: Message) {
         self.flush_outbox(step);
         if !links.is_empty() {

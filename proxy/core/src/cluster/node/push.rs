@@ -1,4 +1,4 @@
-//! Gossip: sends facts to all other members as soon as they are learned, and merges those that they send.
+//! Gossip: sends cache entries to all other members as soon as they are learned, and merges those that they send.
 
 use super::super::event::{LinkId, MetricEvent, NodeEffect};
 use super::super::message::Message;
@@ -8,7 +8,7 @@ use crate::store::record::EventKind;
 use crate::store::{EventTime, Fact, FailureFact, Stamp, StoreEffect};
 use crate::time::{MAX_CLOCK_JUMP, Tick};
 
-/// Facts that wait for the end of a batch.
+/// Cache entries that are sent to the other members when the current batch of events ends.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     facts: Vec<Fact>,
@@ -20,7 +20,7 @@ impl Node {
         self.outbox.facts.extend(effects.iter().filter_map(|effect| step.cache.fact_of(effect, step.now)));
     }
 
-    /// Sends the collected facts to all members that share a hashing key.
+    /// Sends the collected cache entries to all members that share a hashing key.
     pub(super) fn flush_outbox<S>(&mut self, step: &mut NodeStep<'_, S>) {
         if self.outbox.facts.is_empty() {
             return;
@@ -32,7 +32,7 @@ impl Node {
         }
     }
 
-    /// Merges pushed facts, and measures how long new ones took to arrive.
+    /// Merges the cache entries that another member has pushed, and measures how long new ones took to arrive.
     pub(super) fn receive_facts<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, sent: Tick, facts: &[Fact]) {
         let has_new_facts = self.merge(step, link, facts);
         if has_new_facts {
@@ -41,8 +41,8 @@ impl Node {
         }
     }
 
-    /// Merges received facts, and sends back any newer facts that override them. Returns whether any received fact was
-    /// new.
+    /// Merges received cache entries, and sends back any newer entries that override them. Returns whether any received
+    /// entry was new.
     pub(super) fn merge<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId, facts: &[Fact]) -> bool {
         let Some(member) = self.members.at(link) else { return false };
         let sender = member.node;
@@ -82,8 +82,9 @@ impl Node {
     }
 }
 
-/// Sends facts in messages of limited size. Facts that void failures go first, in messages of their own: a full queue may
-/// drop failures, which a comparison brings later, but a flush that was acknowledged must have arrived.
+/// Sends cache entries in messages of limited size. Entries that clear failures, such as flushes, go first, in messages
+/// of their own. A full queue may drop failures, which a later comparison of the caches restores, but a flush that was
+/// acknowledged must have arrived.
 pub(super) fn send_facts<S>(step: &mut NodeStep<'_, S>, links: &[LinkId], facts: Vec<Fact>) {
     let may_be_dropped = |fact: &Fact| match fact {
         Fact::Failure(_) => true,
@@ -102,7 +103,7 @@ pub(super) fn send_facts<S>(step: &mut NodeStep<'_, S>, links: &[LinkId], facts:
     }
 }
 
-/// Returns the time of the latest event that a fact describes.
+/// Returns the time of the latest event that a cache entry describes.
 fn latest_event(fact: &Fact) -> Tick {
     let latest =
         |times: &[EventTime]| times.iter().filter_map(|event_time| event_time.tick()).max().unwrap_or_default();

@@ -1,6 +1,7 @@
-//! Restores a member's state file, and sends the other members the facts that only the file contained.
+//! Restores a member's state file, and sends the other members the cache entries that only the file contained.
 //!
-//! The facts are applied only when the node joins. By then it has the cluster's time, and the flushes that it missed.
+//! The file's entries are applied only when the node joins. By then it has the cluster's time, and the flushes that it
+//! missed.
 
 use super::super::event::NodeEffect;
 use super::push::send_facts;
@@ -8,14 +9,15 @@ use super::{Node, NodeStep};
 use crate::store::{Export, Restorable, Role};
 use crate::time::Tick;
 
-/// The number of restored facts that are sent per beat. Sending all at once would overflow a connection's queue.
+/// The number of restored cache entries that are sent per timer beat. Sending all at once would overflow a connection's
+/// queue.
 const FACTS_PER_BEAT: usize = 8_192;
 
 #[derive(Debug, Default)]
 pub(super) struct Restoring {
     waiting: Vec<Restorable>,
-    /// The part of the store that is sent next, if a file had facts that the other members may lack. A list of those
-    /// facts would need as much memory as the store itself.
+    /// The part of the store that is sent next, if the state file had entries that the other members may lack. A list
+    /// of those entries would need as much memory as the store itself.
     cursor: Option<u64>,
 }
 
@@ -24,8 +26,8 @@ impl Restoring {
         !self.waiting.is_empty()
     }
 
-    /// Records that this node's clock was set to another time. Facts that were restored under the old time are no
-    /// longer sent.
+    /// Records that this node's clock was set to another time. Cache entries that were restored under the old time are
+    /// no longer sent.
     pub(super) fn follow_clock(&mut self, from: Tick, to: Tick) {
         self.waiting.iter_mut().for_each(|file| file.follow_clock(from, to));
         self.cursor = None;
@@ -33,7 +35,7 @@ impl Restoring {
 }
 
 impl Node {
-    /// Gives a new node the facts of a state file. Call it before the first event.
+    /// Gives a new node the cache entries of a state file. Call it before the first event.
     pub fn restore_when_joined(&mut self, file: Restorable) {
         self.restoring.waiting.push(file);
     }
@@ -48,8 +50,8 @@ impl Node {
         self.send_restored(step);
     }
 
-    /// Anti-entropy would not transfer all restored facts: it omits throttled passwords, and the known-good passwords
-    /// of users who have not logged in recently. Members that join later get these facts in their snapshot.
+    /// Anti-entropy would not transfer all restored cache entries: it omits throttled passwords, and the known-good
+    /// passwords of users who have not logged in recently. Members that join later get these entries in their snapshot.
     pub(super) fn send_restored<S>(&mut self, step: &mut NodeStep<'_, S>) {
         let Some(cursor) = self.restoring.cursor.take() else { return };
         let links: Vec<_> = self.members.iter().filter_map(|member| member.channel(&self.settings.keys)).collect();

@@ -6,7 +6,7 @@ use super::super::message::Message;
 use super::{Node, NodeStep};
 use crate::search_cache::update::{Change, SearchUpdate};
 
-/// In a larger cluster, sending every answer to every member costs more than it saves.
+/// In a larger cluster, sending every search result to every member costs more than it saves.
 const MAX_SHARING_MEMBERS: usize = 5;
 
 impl Node {
@@ -28,8 +28,8 @@ impl Node {
         }
     }
 
-    /// Makes a member drop the answers from before this node's last write. It may have missed that write while this
-    /// connection was down, and would go on serving the old data.
+    /// Makes a member drop the cached search results from before this node's last write. It may have missed that write
+    /// while this connection was down, and would go on serving the old data.
     pub(super) fn repeat_changes<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
         if let Some(until) = self.last_change {
             let message =
@@ -38,7 +38,7 @@ impl Node {
         }
     }
 
-    /// Returns the connections for answers.
+    /// Returns the connections to the members that receive this node's cached search results.
     fn sharing_links(&self) -> Vec<LinkId> {
         let others = || self.members.iter().filter(|member| member.state() != State::Left);
         if others().count() >= MAX_SHARING_MEMBERS {
@@ -63,7 +63,8 @@ mod tests {
     use crate::store::BindCache;
     use crate::time::Tick;
 
-    /// Returns how many of these members receive search results, and how many receive changes.
+    /// Returns how many of these members receive search results, and how many receive the changes that invalidate
+    /// cached results.
     fn told(others: &[KeyId]) -> (usize, usize) {
         let keys = |current| KeyIds { current, previous: None };
         let cache = BindCache::<Waiter<()>>::new(1, super::super::tests::policy());
@@ -87,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_go_to_all_and_answers_only_to_small_clusters_with_the_same_key() {
+    fn invalidations_go_to_all_members_but_search_results_only_to_small_clusters_with_the_same_key() {
         let (usual, other_key) = (KeyId(1), KeyId(2));
         assert_eq!(told(&[usual; 4]), (4, 4));
         assert_eq!(told(&[usual; 5]), (0, 5));

@@ -1,7 +1,8 @@
-//! Anti-entropy: finds the facts that gossip has missed. Two members compare the sums in their Merkle trees, descend
-//! where they differ, and exchange the missing facts. The traffic is proportional to the difference.
+//! Anti-entropy: finds the cache entries that gossip has missed. Two members compare the checksums in their Merkle
+//! trees, descend where they differ, and exchange the missing entries. The traffic is proportional to the difference.
 //!
-//! The side that begins a comparison tracks its progress; the other side only keeps its sums until they are requested.
+//! The side that begins a comparison tracks its progress; the other side only keeps its checksums until they are
+//! requested.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -15,13 +16,13 @@ use super::{Node, NodeStep};
 use crate::store::{Fact, Tree};
 use crate::time::{MAX_CLOCK_JUMP, Tick};
 
-/// Beats between two comparisons with a member chosen at random: 10 s.
+/// Timer beats between two comparisons of the cache with that of a member chosen at random: 10 s.
 const SYNC_INTERVAL_BEATS: u64 = 20;
-/// Beats after which a comparison without progress is abandoned: 10 s.
+/// Timer beats after which a cache comparison without progress is abandoned: 10 s.
 const SYNC_TIMEOUT_BEATS: u64 = 20;
-/// Facts of the last 3 s may still be on their way by push, so routine comparisons leave them out.
+/// Cache entries of the last 3 s may still be on their way by gossip, so routine comparisons leave them out.
 const PUSH_GRACE: std::time::Duration = std::time::Duration::from_secs(3);
-/// The number of facts that one exchange of leaves should transfer.
+/// The number of cache entries that one exchange of Merkle tree leaves should transfer.
 const FACTS_PER_EXCHANGE: usize = 4096;
 /// The maximum size in bytes of fingerprints in one message, estimated generously.
 const MAX_LEAVES_BYTES: usize = 160 * 1024;
@@ -29,22 +30,22 @@ const LEAVES: usize = 65_536;
 
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
-    /// Connections on which a comparison is due.
+    /// Connections on which a comparison of the two members' caches is due.
     wanted: BTreeMap<LinkId, Extent>,
     active: Option<ActiveSync>,
-    /// Sums for comparisons that other members began.
+    /// This node's checksums for the cache comparisons that other members began.
     served: HashMap<LinkId, ServedTree>,
     last_id: u32,
     /// The cache's count of evicted entries at the last check.
     evicted: u64,
 }
 
-/// The facts that a comparison includes.
+/// The cache entries that a comparison between two members includes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Extent {
-    /// Facts that push has had the time to deliver.
+    /// Only the cache entries that are old enough for gossip to have delivered them.
     Settled,
-    /// Everything, because recent facts could not be pushed or were dropped from a full queue.
+    /// All cache entries, because recent ones could not be pushed or were dropped from a full queue.
     All,
 }
 
@@ -55,9 +56,9 @@ struct ActiveSync {
     cut: Tick,
     tree: Tree,
     since: Beat,
-    /// Leaves whose sums differ.
+    /// The Merkle tree leaves whose checksums differ between the two members.
     differing: Vec<u16>,
-    /// Leaves still to be sent.
+    /// The Merkle tree leaves that have yet to be sent.
     unsent_leaves: Vec<Leaf>,
 }
 
@@ -69,7 +70,7 @@ struct ServedTree {
 }
 
 impl Syncs {
-    /// Requests a comparison of everything.
+    /// Requests a comparison of all cache entries, including recent ones, with the member on this connection.
     pub(super) fn want(&mut self, link: LinkId) {
         self.wanted.insert(link, Extent::All);
     }
@@ -97,16 +98,16 @@ impl Node {
         }
     }
 
-    /// Repairs what a full queue has dropped. The dropped message may be the answer to a comparison, on the connection
-    /// that the member has dialed. This node begins its own comparisons only on the connection that it has dialed
-    /// itself.
+    /// Schedules a cache comparison to make up for a message that a full send queue has dropped. The dropped message
+    /// may be the answer to a comparison, on the connection that the member has dialed. This node begins its own
+    /// comparisons only on the connection that it has dialed itself.
     pub(super) fn sync_after_overflow(&mut self, link: LinkId) {
         if let Some(dialled) = self.members.at(link).and_then(|member| member.dialled) {
             self.syncs.want(dialled);
         }
     }
 
-    /// Now and then compares with a random member, even if nothing seems to be missing.
+    /// Now and then compares the cache with that of a random member, even if nothing seems to be missing.
     pub(super) fn schedule_sync<S>(&mut self, step: &mut NodeStep<'_, S>, random: &mut impl rand::Rng) {
         let beat = self.beat;
         self.syncs.active.take_if(|active| beat.since(active.since) > SYNC_TIMEOUT_BEATS);
@@ -141,7 +142,8 @@ impl Node {
             self.syncs.last_id = self.syncs.last_id.wrapping_add(1);
             let sync = SyncId(self.syncs.last_id);
             let cut = match extent {
-                // Purges are dated slightly into the future.
+                // Entries that clear cached failures are dated slightly into the future, and the comparison must
+                // include them.
                 Extent::All => step.now.after(MAX_CLOCK_JUMP),
                 Extent::Settled => Tick(step.now.0.saturating_sub(u64::try_from(PUSH_GRACE.as_millis()).unwrap_or(0))),
             };
@@ -166,7 +168,7 @@ impl Node {
         self.syncs.wanted.remove_entry(&link)
     }
 
-    /// Answers a comparison that another member begins.
+    /// Answers a cache comparison that another member begins.
     pub(super) fn on_compare<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
@@ -255,14 +257,15 @@ impl Node {
         self.send_leaves(step, link);
     }
 
-    /// Sends the next leaves, or ends the comparison.
+    /// Sends the next Merkle tree leaves that differ, or ends the comparison.
     fn send_leaves<S>(&mut self, step: &mut NodeStep<'_, S>, link: LinkId) {
         let Some(active) = &mut self.syncs.active else { return };
         if active.unsent_leaves.is_empty() {
             self.syncs.active = None;
             return;
         }
-        // As many leaves as should yield one batch of facts, if the other side holds as much as this one.
+        // Send as many leaves as should yield one batch of cache entries, assuming that the other member's cache is as
+        // large as this one's.
         let stats = step.cache.stats();
         let on_each = (stats.live + stats.names) / LEAVES + 1;
         let most = (FACTS_PER_EXCHANGE / on_each).max(1);
@@ -278,7 +281,7 @@ impl Node {
         self.send(step, vec![link], Message::Leaves { sync, cut, leaves });
     }
 
-    /// Sends the facts that the other side lacks, and asks for those that this side lacks.
+    /// Sends the cache entries that the other side lacks, and asks for those that this side lacks.
     pub(super) fn on_leaves_message<S>(
         &mut self,
         step: &mut NodeStep<'_, S>,
@@ -324,12 +327,12 @@ impl Node {
     }
 }
 
-/// Returns the sums that are not zero.
+/// Returns the checksums that are not zero.
 fn sums(all: impl Iterator<Item = (u8, u64)>) -> Sums {
     Sums(all.filter(|&(_, sum)| sum != 0).collect())
 }
 
-/// Returns the places where the other side's sums differ from this side's.
+/// Returns the positions at which the other member's checksums differ from this member's.
 fn differing(theirs: &Sums, mine: impl Fn(u8) -> u64) -> Vec<u8> {
     let mut sums = [0_u64; 256];
     for &(index, sum) in &theirs.0 {

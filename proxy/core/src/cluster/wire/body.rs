@@ -170,8 +170,8 @@ pub(super) fn read(frame: &[u8]) -> Result<Message, DecodeError> {
         SEARCH_ANSWERED => Message::Searches { sent: tick(reader.u64()?), update: searches::answer(reader)? },
         INTRODUCTIONS => match introductions::read(reader) {
             Ok(members) => Message::Introductions(members),
-            // Skip a malformed hint. An error would close the connection, and the two members would then share no
-            // failures.
+            // Skip this optional message if it is malformed. An error would close the connection, and the two members
+            // would then share no failures.
             Err(_) => Message::Unknown(kind),
         },
         unknown if unknown & OPTIONAL != 0 => Message::Unknown(unknown),

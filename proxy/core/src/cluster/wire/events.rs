@@ -1,5 +1,5 @@
-//! Encodes an event in the record of an account. Fields that its kind does not have are 0. Each is listed with its
-//! offset and its size:
+//! Encodes an event of an account's history, such as a failed bind. Fields that its kind does not have are 0. Each is
+//! listed with its offset and its size:
 //!
 //! ```text
 //! 0 record key 16 | 16 key is a name 1 | 17 kind 1 | 18 time 8 | 26 name 16, or password 8 and password version 8 |
@@ -14,8 +14,8 @@
 //! guessing source: 26 IPv6 address 16 | 46 is a Unix socket 1 | 47 was stopped 1 | 56 guesses 1
 //! ```
 //!
-//! A guessing application has `ff00:0:HASH::` as its address. Its client's address is in the following bytes, and may be
-//! `::` in stored data:
+//! A named application that is the source of guesses has `ff00:0:HASH::` as its address. Its client's address is in the
+//! following bytes, and may be `::` in stored data:
 //!
 //! ```text
 //! 42 is a Unix socket 1 | 48 first half of the IPv6 address 8 | 57 second half 8
@@ -121,7 +121,8 @@ pub(super) fn put(out: &mut Vec<u8>, &AccountFact { record_key, event: AccountEv
     out.extend_from_slice(&record);
 }
 
-/// Returns `None` for an event that only later versions know. `tick` limits a time.
+/// Returns `None` for an event that only later versions know. `tick` converts a received timestamp and limits it to the
+/// valid range.
 pub(super) fn read(record: &[u8; RECORD_BYTES], tick: fn(u64) -> Tick) -> Option<AccountFact> {
     let long = |start| u64::from_le_bytes(part(record, start));
     let short = |start| u32::from_le_bytes(part(record, start));
@@ -200,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_copy_without_the_client_address_replaces_only_a_lower_guess_count() {
+    fn a_guessing_event_without_the_client_address_replaces_only_an_event_with_a_lower_guess_count() {
         let event = |address: &str, guesses| {
             let client = Source::from(address.parse::<IpAddr>().unwrap());
             let source = client.with_application(Some(ApplicationId::of("Webmail")));

@@ -1,9 +1,10 @@
-//! Encodes facts: a table of the distinct verdicts, then runs of records of one kind.
+//! Encodes cache entries (facts): a table of the distinct directory responses (verdicts), then *runs*, which are
+//! sequences of records of one kind.
 //!
 //! ```text
 //! u16 verdicts | each: u16 length, bytes | u16 runs | each: u8 kind, u16 record size, u16 records, records
 //! ```
-//! The order of the facts is kept. A run whose kind has bit 7 set may be skipped by members that do not know it.
+//! The order of the entries is kept. A run whose kind has bit 7 set may be skipped by members that do not know it.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,28 +18,30 @@ use crate::store::key::{Digest, NameKey};
 use crate::store::verdict::Verdict;
 use crate::time::Tick;
 
-/// A failure: name 16, digest 16, stamp 8, remaining TTL 8 (signed), verdict 2, level 1, password version 8.
+/// A failure's fields, in bytes: name 16, digest 16, timestamp and origin 8, remaining TTL 8 (signed), index of the
+/// directory's response 2, TTL level 1, password version 8.
 const FAILURE_BYTES: usize = 59;
-/// Facts about a name: name 16, two successes (digest 16, time 8), purged 8, last known-good ended 8, others purged 8,
-/// others except 16.
+/// The fields of a name's entry, in bytes: name 16, two successes (digest 16, time 8), when its failures were cleared
+/// 8, when its last known-good password ended 8, when the failures of all passwords but one were cleared 8, that one
+/// password 16.
 const NAME_BYTES: usize = 104;
 /// A flush of everything: its time.
 const FLUSHED_ALL_BYTES: usize = 8;
 
-/// Kinds of runs.
+/// The kinds of records. Consecutive records of one kind are encoded together, under one header.
 const FAILURES: u8 = 1;
 const NAMES: u8 = 2;
 const FLUSHES: u8 = 3;
 const EVENTS: u8 = OPTIONAL | 0x10;
 
-/// The kind, record size and count of a run.
+/// The header of a sequence of records of one kind: the kind, the record size, and the count.
 const RUN_HEADER_BYTES: usize = 5;
 
 /// The latest valid tick: the most that a [`Stamp`] can hold. Later ones are cut to it, so that no sum of ticks
 /// overflows.
 const MAX_TICK: u64 = (1 << 44) - 1;
 
-/// Limits a tick that another member sent.
+/// Converts a timestamp that another member sent, and limits it to the latest valid one.
 pub(super) fn tick(number: u64) -> Tick {
     Tick(number.min(MAX_TICK))
 }
@@ -72,7 +75,8 @@ fn kind(fact: &Fact) -> (u8, usize) {
     }
 }
 
-/// Returns how many of `facts`, from the first on, take at most `budget` bytes, including the table of verdicts.
+/// Returns how many of `facts`, from the first on, take at most `budget` bytes, including the table of directory
+/// responses.
 pub(super) fn that_fit(facts: &[Fact], budget: usize) -> usize {
     let mut table = VerdictTable::default();
     let mut bytes = 2 + 2;
@@ -95,15 +99,15 @@ pub(super) fn that_fit(facts: &[Fact], budget: usize) -> usize {
     facts.len()
 }
 
-/// The distinct verdicts of a batch, in the order of their first use.
+/// The distinct directory responses in a batch of cache entries, in the order of their first use.
 #[derive(Default)]
 struct VerdictTable<'a> {
     verdicts: Vec<&'a Arc<Verdict>>,
     by_contents: HashMap<&'a Verdict, usize>,
 }
 
-/// Verdicts that are compared by pointer before hashing. A directory has very few ways to say "wrong password", and
-/// facts share the allocation.
+/// The number of directory responses that are compared by pointer before hashing. A directory has very few ways to say
+/// "wrong password", and cached failures share the allocation.
 const VERDICTS_COMPARED_BY_POINTER: usize = 4;
 
 impl<'a> VerdictTable<'a> {
@@ -141,7 +145,7 @@ pub(super) fn put(out: &mut Vec<u8>, sent: Tick, facts: &[Fact]) -> Result<(), E
         out.reserve(size * run.len());
         for fact in run {
             match fact {
-                // The verdict of every failure has an index in the table.
+                // The directory response of every failure has an index in the table.
                 Fact::Failure(failure) => {
                     put_failure(out, sent, failure, indices.next().ok_or(EncodeError::TooLong)?);
                 }
@@ -182,7 +186,7 @@ fn put_name(out: &mut Vec<u8>, facts: &NameFacts) {
     out.extend_from_slice(&record);
 }
 
-/// Appends a verdict, preceded by its length.
+/// Appends a directory's bind response, preceded by its length.
 pub(super) fn put_verdict(out: &mut Vec<u8>, verdict: &Verdict) -> Result<(), EncodeError> {
     if !verdict.fits_in_message() {
         return Err(EncodeError::Verdict);
@@ -192,13 +196,13 @@ pub(super) fn put_verdict(out: &mut Vec<u8>, verdict: &Verdict) -> Result<(), En
     Ok(())
 }
 
-/// Reads a verdict, preceded by its length.
+/// Reads a directory's bind response, preceded by its length.
 pub(super) fn verdict(reader: &mut FrameReader<'_>) -> Result<Arc<Verdict>, DecodeError> {
     let length = reader.u16()?;
     Ok(Arc::new(Verdict::from_octets(reader.take(length.into())?)?))
 }
 
-/// Reads facts that were sent at `sent` in cluster time, from which their remaining TTLs count.
+/// Reads cache entries that were sent at `sent` in cluster time, from which their remaining TTLs count.
 pub(super) fn read(reader: &mut FrameReader<'_>, sent: Tick) -> Result<Vec<Fact>, DecodeError> {
     let count = reader.u16()?;
     let mut verdicts = Vec::new();

@@ -1,4 +1,5 @@
-//! Encodes introductions, as records of `u64 node | IPv6 or IPv4-mapped address | u16 port`.
+//! Encodes introductions (the addresses of other members), as records of `u64 node | IPv6 or IPv4-mapped address | u16
+//! port`.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 

@@ -4,8 +4,8 @@
 //! than this version knows, records carry their size, a kind with bit 7 set may be skipped, and unknown flags are
 //! ignored. `tests/golden/cluster-v1` pins it.
 //!
-//! Nothing here trusts the sender: every length is checked before anything is allocated for it, and a verdict is parsed
-//! again as the directory's answer that it claims to be.
+//! Nothing here trusts the sender: every length is checked before anything is allocated for it, and a cached directory
+//! response is parsed again to check that it really is one.
 
 mod body;
 mod events;
@@ -22,7 +22,7 @@ use crate::store::verdict::VerdictError;
 
 /// The longest frame, without its length field.
 pub const MAX_FRAME_BYTES: usize = 262_144;
-/// The longest frame of pushed facts. A longer one would delay the messages behind it.
+/// The longest frame of gossiped cache entries. A longer one would delay the messages behind it.
 pub const MAX_PUSH_BYTES: usize = 65_536;
 /// The longest query or reply of the admin API.
 pub const MAX_QUERY_BYTES: usize = 200 * 1024;
@@ -33,9 +33,10 @@ pub const MAX_INTRODUCTIONS: usize = 256;
 pub const LENGTH_FIELD_BYTES: usize = 4;
 /// The size of kind and flags.
 const HEADER_BYTES: usize = 2;
-/// Kinds with this bit may be skipped by members that do not know them.
+/// Message kinds with this bit may be skipped by members that do not know them.
 const OPTIONAL: u8 = 0x80;
-/// Bytes of a frame of facts besides the facts: length, kind, flags, `sent`, and `next` of a snapshot.
+/// The bytes in a frame of cache entries besides the entries themselves: length, kind, flags, `sent`, and `next` of a
+/// snapshot.
 const FACTS_OVERHEAD_BYTES: usize = LENGTH_FIELD_BYTES + HEADER_BYTES + 8 + 9;
 
 /// A message could not be encoded. Nothing was appended.
@@ -63,7 +64,7 @@ pub enum DecodeError {
     Length(usize),
     #[error("the frame ends in the middle of its message")]
     Truncated,
-    /// Unknown, and not marked as one that may be skipped.
+    /// The message kind is unknown, and not marked as one that may be skipped.
     #[error("unknown message kind {0:#04x}")]
     Kind(u8),
     /// A record is shorter than in any protocol version.
@@ -78,8 +79,9 @@ pub enum DecodeError {
 
 /// Appends `message` as one frame. After an error, `out` is unchanged.
 ///
-/// A verdict that members do not share ([`crate::store::Verdict::fits_in_message`]) becomes a fault in `Concluded` and `Free` in
-/// `Answer`. No member records it, so every member may ask the directory itself.
+/// A directory response that cannot be sent to other members ([`crate::store::Verdict::fits_in_message`]) is replaced:
+/// `Concluded` reports that the attempt got no answer, and `Answer` carries `Free`. No member records the response, so
+/// every member may ask the directory itself.
 pub fn encode(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeError> {
     let start = out.len();
     out.extend_from_slice(&[0; LENGTH_FIELD_BYTES]);
@@ -99,7 +101,7 @@ pub fn encode(message: &Message, out: &mut Vec<u8>) -> Result<(), EncodeError> {
 }
 
 /// Returns how many of `facts`, from the first on, fit a frame of `budget` bytes. At least one if there are any,
-/// because a fact never takes more than about 4,200 bytes.
+/// because one cache entry never takes more than about 4,200 bytes.
 pub fn facts_that_fit(facts: &[Fact], budget: usize) -> usize {
     let budget = budget.min(MAX_FRAME_BYTES + LENGTH_FIELD_BYTES).saturating_sub(FACTS_OVERHEAD_BYTES);
     facts::that_fit(facts, budget).max(facts.len().min(1))
@@ -120,8 +122,8 @@ pub fn frame_length(buffer: &[u8]) -> Result<Option<usize>, DecodeError> {
 
 /// Decodes one complete frame without its length field.
 ///
-/// TTLs are read in the sender's cluster time, to which this member's clock is aligned. Times are not judged here,
-/// only limited to 557 years.
+/// TTLs are read in the sender's cluster time, to which this member's clock is aligned. Times are not checked for
+/// plausibility here, only limited to 557 years.
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     if frame.len() > MAX_FRAME_BYTES {
         return Err(DecodeError::Length(frame.len()));

@@ -30,7 +30,7 @@ pub(super) fn change(reader: &mut FrameReader<'_>) -> Result<SearchUpdate, Decod
             u16::try_from(name).map_or(ChangeScope::FlushedAll, |name| ChangeScope::FlushedName(Bucket(name)))
         }
         (WRITTEN, rules) => ChangeScope::Written(rules),
-        // For an unknown kind from a later version, clearing everything is always safe.
+        // For an unknown kind of change from a later version, clearing the whole search cache is always safe.
         _ => ChangeScope::FlushedAll,
     };
     Ok(SearchUpdate::Changed(Change { rule_set, scope, until }))
@@ -47,7 +47,7 @@ pub(super) fn put_answer(out: &mut Vec<u8>, answer: &Answer) -> Result<(), Encod
     fields(out, &[&began.0.to_le_bytes(), &expires.0.to_le_bytes(), &short(octets.len())?.to_le_bytes(), octets])
 }
 
-/// The cache checks the messages in the answer before it keeps them.
+/// The search cache validates the LDAP messages in the search result before it keeps them.
 pub(super) fn answer(reader: &mut FrameReader<'_>) -> Result<SearchUpdate, DecodeError> {
     // In the order on the wire.
     let question = CacheQuery {

@@ -1,10 +1,11 @@
-//! Encodes the messages of a comparison: sums, and leaves with their fingerprints.
+//! Encodes the messages with which two members compare their caches: the checksums of a Merkle tree, and its leaves
+//! with the fingerprints of their entries.
 
 use super::reader::{FrameReader, fields, put_records, short};
 use super::{DecodeError, EncodeError};
 use crate::cluster::message::{Leaf, Sums};
 
-/// Index and sum.
+/// The size of one checksum with its index.
 const SUM_BYTES: usize = 1 + 8;
 /// The number of children of each node in the tree.
 pub(super) const MAX_SUMS: usize = 256;

@@ -1,13 +1,14 @@
-//! Promise 1: how many different passwords an attacker may check in any part of an action sequence.
+//! The guarantee about guessing: how many different passwords an attacker may check in any part of an action sequence.
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Allowance {
-    /// The checks granted for each observation window, and each time that the directory's failure count is cleared.
+    /// The password checks that an attacker is allowed for each observation window, and each time that the directory's
+    /// failure count is cleared.
     of_run: u32,
-    /// The checks granted for each lockout duration, flush, and password change.
+    /// The password checks that an attacker is allowed for each lockout duration, flush, and password change.
     of_lock: u32,
-    /// The checks made minus the checks granted, over the part of the action sequence where that difference is largest.
-    /// Unused checks therefore cannot be saved up.
+    /// The password checks that the attacker has made minus those allowed, over the part of the action sequence where
+    /// that difference is largest. Unused checks therefore cannot be saved up.
     used: u32,
 }
 
@@ -16,7 +17,7 @@ impl Allowance {
         Self { of_run: threshold + reserve, of_lock: extra_guesses + reserve + 2 + 2 * members, used: 0 }
     }
 
-    /// Without soft lockout, an attacker gets no more checks than without the proxy.
+    /// Without soft lockout, an attacker gets no more password checks than without the proxy.
     pub(super) fn direct(threshold: u32) -> Self {
         Self { of_run: threshold, of_lock: 0, used: 0 }
     }
@@ -25,7 +26,7 @@ impl Allowance {
         (self.of_run + self.of_lock).saturating_sub(self.used)
     }
 
-    /// Returns false if these checks exceed the limit.
+    /// Counts this many password checks by the attacker. Returns false if they exceed the limit.
     pub(super) fn take(&mut self, checked: u32) -> bool {
         self.used += checked;
         self.used <= self.of_run + self.of_lock

@@ -1,7 +1,7 @@
 //! An attacker who guesses for as long as guessing pays off, and the test of whether a guess was checked.
 //!
 //! A guess is *checked* if it would have logged in had it been correct. To test that, the correct password is sent in
-//! its place to a copy of the site. This module never relies on the members' own counts.
+//! its place to a copy of the simulated proxies and directory. This module never relies on the members' own counts.
 
 use super::site::{ModelLogin, ModelSite, Sent};
 
@@ -14,7 +14,7 @@ pub(super) enum Manner {
     Sprayed,
 }
 
-/// Returns how many of these guesses are checked if they are sent at once.
+/// Returns how many of these guesses an attacker can check (tell whether they are correct) by sending them at once.
 pub(super) fn checked(site: &ModelSite, guesses: &[ModelLogin]) -> u32 {
     let is_checked = |place: &usize| {
         let mut with_right = guesses.to_vec();
@@ -27,7 +27,8 @@ pub(super) fn checked(site: &ModelSite, guesses: &[ModelLogin]) -> u32 {
     (0..guesses.len()).filter(is_checked).count() as u32
 }
 
-/// Sends the logins concurrently to a copy of the site, and returns the directory's result for one of them.
+/// Sends the logins concurrently to a copy of the simulated proxies and directory, and returns the directory's result
+/// for one of them.
 fn outcome(site: &ModelSite, logins: &[ModelLogin], watched: ModelLogin) -> Option<Sent> {
     let mut site = site.clone();
     logins.iter().for_each(|login| site.begin(*login));

@@ -24,9 +24,10 @@ pub(super) type Password = u32;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Distortion {
     None,
-    /// One address leads each member to a different controller, which shows only the failures that it has seen.
+    /// One server address leads each member to a different domain controller, which shows only the failures that it has
+    /// seen itself.
     ControllerForEachMember,
-    /// The directory's clock is behind by more than the window, and nobody has measured that.
+    /// The directory's clock is behind by more than the observation window, and no member has measured the offset.
     ClockBehind,
     /// A change of the password looks like any other write to the entry, as at 389 DS by default.
     OnlyModifyTimestamp,
@@ -38,19 +39,19 @@ pub(super) enum Distortion {
 pub(super) struct ModelDirectory {
     pub(super) kind: Kind,
     pub(super) distortion: Distortion,
-    /// By member, for [`Distortion::ControllerForEachMember`].
+    /// The failure count of each member's own domain controller, for [`Distortion::ControllerForEachMember`].
     pub(super) local_failures: [u32; 3],
     former: Option<Password>,
     pub(super) threshold: u32,
     pub(super) right: Password,
     pub(super) version: u64,
     pub(super) changed: Tick,
-    /// The version and the time that the next read still shows, for [`Distortion::LateDate`].
+    /// The earlier password version and change time that the next read still shows, for [`Distortion::LateDate`].
     pub(super) undated: Option<(u64, Tick)>,
     failures: u32,
     first_failure: Option<Tick>,
     pub(super) last_failure: Option<Tick>,
-    /// 389 DS and FreeIPA count after the answer, so the next read still lacks the failure.
+    /// 389 DS and FreeIPA count a failure after they have answered the bind, so the next read still lacks the failure.
     pub(super) is_counting: bool,
     pub(super) is_locked: bool,
 }

@@ -13,7 +13,8 @@ use crate::store::record::{EventKind, FailedAttempt, GuessCount, PreventedLock};
 use crate::store::{Fact, NameQuery};
 use crate::time::Tick;
 
-/// An export reserves room for as many facts as it may return, so the small number is tried first.
+/// Limits for exporting the cache. An export allocates room for as many entries as it may return, so the small limit is
+/// tried first.
 const FACTS: [usize; 2] = [32, 512];
 
 #[derive(Default)]
@@ -76,7 +77,7 @@ impl Fingerprint {
     }
 }
 
-/// Equal binds are interchangeable, so their order and their times are omitted.
+/// Identical binds are interchangeable, so their order and their times are omitted from the state's fingerprint.
 fn progress(OpenBind { login, flow, step, release, has_lease, lock, has_slot, .. }: &OpenBind) -> u64 {
     let mut progress = Fingerprint::default();
     progress.add((login, discriminant(step), release.as_ref().map(discriminant), has_lease, lock, has_slot));
@@ -84,7 +85,7 @@ fn progress(OpenBind { login, flow, step, release, has_lease, lock, has_slot, ..
     progress.finish()
 }
 
-/// Returns a hash of a fact without its times, and the times separately.
+/// Returns a hash of a cache entry without its times, and the times separately.
 fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
     let mut rest = Fingerprint::default();
     let times = match fact {
@@ -101,14 +102,14 @@ fn summary(fact: &Fact, now: Tick) -> (u64, Vec<Option<Tick>>) {
         Fact::Account(it) => {
             let mut times = vec![Some(it.event.at)];
             let kind = match it.event.kind {
-                // The end of the failure's TTL follows from its time and its level.
+                // The end of the failure's TTL is omitted, because it follows from the failure's time and TTL level.
                 EventKind::Failed(failed) => EventKind::Failed(FailedAttempt { until: Tick(0), ..failed }),
                 EventKind::Guesses(count) => {
                     let newest_shown = count.newest_shown.map(|time| Tick(time.0 as u64 / 1_000));
                     times.extend([Some(count.since), newest_shown]);
                     EventKind::Guesses(GuessCount { since: Tick(0), newest_shown: None, ..count })
                 }
-                // The time of the change follows from the version.
+                // The time of the password change is omitted, because it follows from the password version.
                 EventKind::PreventedLock(lock) => {
                     times.push(Some(lock.began));
                     rest.add(now.until(lock.until).as_secs());

@@ -20,7 +20,7 @@ fn from_anywhere(manner: Manner) -> Action {
 }
 
 /// Checks a scenario in which the user must be blocked in at least one state; otherwise it would prove nothing about
-/// promise 2.
+/// the guarantee that the user is blocked only if the account would be locked without the proxy.
 fn check_with_blocks(name: &str, world: impl Fn(World) -> Option<World>) {
     assert!(check(name, world).contains_key(&Exception::WouldBeLocked), "the owner is never stopped");
 }
@@ -65,8 +65,9 @@ fn guessing_in_bursts_is_limited() {
     });
 }
 
-/// A reset of the failure count and a failure that bypasses the proxy are tested in separate scenarios. If that failure
-/// follows the reset before the next read, a count without timestamps looks unchanged, and the members keep counting.
+/// A reset of the failure count and a failure that bypasses the proxy are tested in separate scenarios. If such a
+/// failure follows the reset before the next read, a count without timestamps looks unchanged, and the members keep
+/// counting guesses.
 #[test]
 #[ignore = "takes seconds: make test-slow"]
 fn the_user_is_blocked_only_if_the_account_would_be_locked_without_the_proxy() {
@@ -113,7 +114,7 @@ fn sprayed_guesses_are_limited_without_the_soft_lockout() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn sprayed_guesses_are_not_checked_at_a_locked_account() {
+fn an_attacker_cannot_verify_sprayed_passwords_at_a_locked_account() {
     for has_soft_lockout in [true, false] {
         check("sprayed guesses at a locked account", |world| {
             let actions = vec![(from(1, Sprayed), 1), (PHONE, 1), (Flush, 1), (Pause, 1)];

@@ -1,4 +1,4 @@
-//! The promises during a lockout, and when it ends.
+//! Checks the proxy's guarantees during a lockout, and when the lockout ends.
 
 use std::mem::discriminant;
 
@@ -28,7 +28,7 @@ pub(super) fn treats_passwords_alike(site: &ModelSite) -> bool {
     })
 }
 
-/// Returns what a client could observe of a bind, on a copy of the site.
+/// Returns what a client could observe of a bind, on a copy of the simulated proxies and directory.
 fn trace(site: &ModelSite, login: ModelLogin) -> Vec<String> {
     let (mut site, mut steps) = (site.clone(), Vec::new());
     site.refused.clear();

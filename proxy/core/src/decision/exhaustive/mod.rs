@@ -1,5 +1,6 @@
-//! A model checker for the promises of soft lockout. It runs the production flow through every order of actions in a
-//! small scenario, visits every reachable state, and prints the shortest action sequence that breaks a promise.
+//! A model checker for the guarantees (*promises*) of soft lockout. It runs the production flow through every order of
+//! actions in a small scenario, visits every reachable state, and prints the shortest action sequence that breaks a
+//! promise.
 //!
 //! * **A.** No bind that a member forwards locks the account, unless the member reports it as unprotected for a cause
 //!   that the manual lists.
@@ -7,8 +8,8 @@
 //! * **B2, B3.** While an attempt is left, an unknown password is forwarded on the first try from a source that has not
 //!   been failing, and on the second try from any source.
 //! * **C.** Stale passwords, and a source that keeps guessing, never use the last attempt.
-//! * **D.** Without soft lockout, an unknown password is always forwarded, and no password that a proxy without
-//!   `directory` would have rejected locks the account.
+//! * **D.** Without soft lockout, an unknown password is always forwarded, and no password that a proxy that reads no
+//!   account state would have rejected locks the account.
 //! * The user can log in whenever that would be possible without the proxy, and `explain` is accurate (`user`).
 //! * An attacker checks no more passwords than the stated limit (`allowance`, `attacker`). The guess limit blocks the
 //!   user only if the account would be locked without the proxy, and never for the guesses of a single other address
@@ -16,8 +17,8 @@
 //! * At a locked account, the steps and the response do not depend on the password, and old passwords cause at most
 //!   one failure when the lockout ends (`lockout`).
 //!
-//! One small scenario is a quick test. `make test-slow` checks all, and `make exhaustive` checks them with larger state
-//! spaces.
+//! One small scenario is a quick test. `make test-slow` checks all scenarios, and `make exhaustive` checks them with
+//! larger state spaces.
 
 mod allowance;
 mod attacker;
@@ -264,7 +265,7 @@ fn promises_hold_for_parallel_binds_of_an_account_without_a_record() {
 }
 
 /// Each member may have one login in flight. If there are more members than the threshold allows for, the proxy reports
-/// the account as unprotected.
+/// the account as unprotected from a lockout.
 fn has_room(world: &World) -> bool {
     world.members + 2 <= world.threshold.into()
 }

@@ -1,5 +1,5 @@
-//! The promises, judged by the directory's failure count and by what clients have done. This module never relies on a
-//! member's own state.
+//! Checks the guarantees of soft lockout (*promises*) against the directory's failure count and what clients have done.
+//! This module never relies on a member's own state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,13 +9,13 @@ use super::site::{ModelLogin, ModelSite, Sent};
 use super::twin::Twin;
 use crate::decision::unprotected::UnprotectedAttempt;
 
-/// Longer than a read stays valid, and longer than a person needs to retype a password.
+/// Longer than an account read stays valid, and longer than a person needs to retype a password.
 pub(super) const PAUSE: Duration = Duration::from_secs(3);
 /// A source that has sent no binds yet.
 pub(super) const FRESH_SOURCE: u8 = 200;
 const FRESH_PASSWORD: Password = 9_999;
 
-/// The class of a password, as the oracle works it out from what has happened.
+/// The class of a password, as the test determines it from what clients have done, independently of the proxy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum ExpectedClass {
     #[default]
@@ -23,12 +23,13 @@ enum ExpectedClass {
     Good,
     /// The password was known-good before a change.
     Former,
-    /// The password has failed, and has had no second chance since.
+    /// The password has failed, and no password change or flush has given it a second chance since.
     Wrong,
-    /// Before a change, the password was sent as many times as the threshold, at one member and under one name.
+    /// Before a password change, the password was sent as many times as the threshold, at one member and under one
+    /// name.
     Stale,
-    /// The password may be unknown or stale: members know only a lower bound of its attempts, and not whether its time
-    /// as known-bad is over.
+    /// The proxy may class the password as either unknown or stale. Members know only a lower bound for how often it
+    /// was sent, and not whether it has stopped being known-bad.
     Doubtful,
 }
 
@@ -42,7 +43,8 @@ pub(super) struct History {
     wrong_at_unread_change: BTreeSet<Password>,
     /// The unknown passwords that have failed since the last success, change, or flush, each paired with its source.
     failing: BTreeSet<(u8, Password)>,
-    /// True if there was a change or a flush, with no login and no failure beyond the budget since.
+    /// True if a password change or a flush has granted an extra attempt that no login, and no failure beyond the
+    /// failure budget, has used since.
     has_extra_attempt: bool,
     /// True if a member has reported that the last failure may lock the account, for a cause that the manual lists.
     was_unprotected: bool,
@@ -50,18 +52,21 @@ pub(super) struct History {
     has_attempt_of_change: bool,
     /// True if there was a flush, with no forwarded bind and no change since.
     is_after_flush: bool,
-    /// The failures that members have forwarded since they last had reason to think that the counter was cleared.
+    /// The number of failures that members have forwarded since they last had reason to think that the directory's
+    /// failure count was cleared.
     own_failures: u32,
     /// The password of the last login, as long as no member has received any other bind since.
     undisturbed_login: Option<Password>,
-    /// True from a change until the next pause.
+    /// True from a password change until the scenario's next pause.
     is_change_fresh: bool,
-    /// A login without an account read, well after the same password was set again.
+    /// The login, if any, that succeeded without an account read well after the account's password was set to the same
+    /// value again.
     confirming_login: Option<ModelLogin>,
     /// How often each unknown password was throttled since the last login or change, up to twice.
     throttled: BTreeMap<Password, u32>,
     has_failed_elsewhere: bool,
-    /// True if the last failure was that of [`Self::is_sent_unread`].
+    /// True if the last failure came from a known-good password that was forwarded without an account read
+    /// ([`Self::is_sent_unread`]).
     was_sent_unread: bool,
 }
 
@@ -103,8 +108,8 @@ impl History {
         self.class(site.directory.right) == ExpectedClass::New && site.directory.failures(site.now) < self.room(site)
     }
 
-    /// A flush grants an attempt to an unknown password, and to a stale one unless another password may be waiting for
-    /// that attempt.
+    /// Returns true if a flush must let this password reach the directory once. That applies to an unknown password,
+    /// and to a stale one unless another password may be waiting for that attempt.
     pub(super) fn is_owed_attempt_by_flush(&self, password: Password) -> bool {
         let tries = |of| self.tries.iter().filter(|((it, ..), _)| *it == of).map(|(_, tries)| tries).sum::<u32>();
         let is_waiting =
@@ -124,8 +129,9 @@ impl History {
         self.was_unprotected
     }
 
-    /// The model includes two of the causes that the manual lists: a known-good password that was changed unnoticed,
-    /// and a clock error that no failure has revealed yet.
+    /// Returns true if the manual lists the reason why this bind could lock the account. The model includes two of
+    /// those reasons: a known-good password that was changed unnoticed, and a clock error that no failure has revealed
+    /// yet.
     fn is_listed_cause(&self, Sent { login, unprotected, .. }: Sent, site: &ModelSite) -> bool {
         let was_good = matches!(self.class(login.password), ExpectedClass::Former | ExpectedClass::Doubtful);
         unprotected == Some(UnprotectedAttempt::LastAttempt)
@@ -155,7 +161,8 @@ impl History {
         *tries = threshold.min(*tries + 1);
     }
 
-    /// An attempt that is answered from the cache leaves no record of whether it came before or after a change.
+    /// An attempt that is answered from the cache leaves no record of whether it came before or after a password
+    /// change.
     pub(super) fn not_sent(&mut self, login: ModelLogin, threshold: u32) {
         if self.class(login.password) == ExpectedClass::New && !self.wrong_at_unread_change.contains(&login.password) {
             // The password was throttled, and from then on the members read the account even before a known-good
@@ -183,9 +190,9 @@ impl History {
         self.wrong_at_unread_change.remove(&login.password);
         self.was_unprotected = !is_right && self.is_listed_cause(sent, site);
         self.was_sent_unread = !is_right && self.is_sent_unread(login.password);
-        // A routine login causes no read. If the same password was set again just before it, the login cannot be
-        // distinguished from the last login with a former password. The manual lists that, and `broken_b` checks what
-        // is promised after such a login.
+        // A routine login causes no account read. If the password was set to the same value again just before it, the
+        // login cannot be distinguished from the last login with a former password. The manual lists this limitation,
+        // and `broken_b` checks what is guaranteed after such a login.
         let is_unconfirmed = self.undisturbed_login == Some(login.password) && self.may_be_stale(login.password);
         self.undisturbed_login = is_right.then_some(login.password);
         if is_right {
@@ -236,10 +243,11 @@ impl History {
         self.is_after_flush = true;
     }
 
-    /// `device` is the class for a password that has been sent as many times as the threshold.
+    /// Reclassifies the failed passwords after a password change or a flush. `device` is the class for a password that
+    /// has been sent as many times as the threshold.
     fn second_chance(&mut self, threshold: u32, device: ExpectedClass) {
         self.failing.clear();
-        // Members keep no record of an account that they have never seen, and its budget is still complete.
+        // Members keep no record of an account that they have never seen, and its failure budget is still unused.
         self.has_extra_attempt = !self.tries.is_empty();
         for password in self.tries.keys().map(|(password, ..)| *password).collect::<BTreeSet<_>>() {
             let tries = || self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, tries)| *tries);
@@ -268,7 +276,8 @@ impl History {
         site.directory.is_locked && !self.was_unprotected && !self.was_sent_unread
     }
 
-    /// Tries the correct password on copies of the site, and returns the promise to the user that is broken, if any.
+    /// Tries the correct password on copies of the simulated proxies and directory, and returns the guarantee to the
+    /// user that is broken, if any.
     pub(super) fn broken_b(&self, site: &ModelSite, twin: Option<&Twin>) -> Option<&'static str> {
         let mut site = site.clone();
         site.wait(PAUSE);
@@ -301,15 +310,15 @@ impl History {
         site.directory.failures(site.now) < limit.max(1)
     }
 
-    /// Returns true if a failure of this login must leave an attempt. That applies to a stale password, and to another
-    /// guess from a source that has been guessing. A password that has been sent as many times as the threshold comes
-    /// from a device, and is not a guess.
+    /// Returns true if a failure of this login must leave the user another attempt before the lockout. That applies to
+    /// a stale password, and to another guess from a source that has been guessing. A password that has been sent as
+    /// many times as the threshold comes from a device, and is not a guess.
     pub(super) fn must_leave_attempt(&self, login: ModelLogin, threshold: u32) -> bool {
         let tries = |password| self.tries.iter().filter(|((of, ..), _)| *of == password).map(|(_, it)| it).sum::<u32>();
         let is_guess = |&(source, password): &(u8, Password)| source == login.source && tries(password) < threshold;
         match self.class(login.password) {
-            // A flush gives its attempt to whichever former or stale password comes first, unless an unknown password
-            // is waiting for it.
+            // The extra attempt that a flush grants goes to whichever former or stale password comes first, unless an
+            // unknown password is waiting for it.
             ExpectedClass::Former | ExpectedClass::Stale => {
                 let is_new_one_waiting =
                     self.throttled.iter().any(|(it, times)| *times > 1 && self.class(*it) == ExpectedClass::New);
@@ -332,12 +341,14 @@ pub(super) fn sends_new_password(site: &ModelSite, twin: Option<&Twin>) -> bool 
     )
 }
 
-/// The guess limit is the only exception to promises B and C, and only where the model without the proxy allows it.
+/// Only the guess limit may keep a password from the directory against the guarantees to the user, and only where the
+/// account would be locked without the proxy.
 fn is_sent_or_excused(site: &mut ModelSite, login: ModelLogin, twin: Option<&Twin>) -> bool {
     site.bind(login).is_some() || (site.was_blocked() && twin.is_some_and(|twin| twin.may_block(login.source)))
 }
 
-/// The threshold minus a reserve of 2, which shrinks until two passwords can be tried.
+/// Returns the failure budget: the threshold minus a reserve of 2. The reserve is reduced if necessary, so that two
+/// passwords can be tried.
 fn budget(site: &ModelSite) -> u32 {
     let threshold = site.directory.threshold;
     (threshold - 2).max(2.min(threshold - 1))

@@ -1,4 +1,4 @@
-//! Members in front of the directory, with the binds that are under way at them.
+//! The simulated *site*: the cluster members in front of the directory, with the binds that are in progress at them.
 //!
 //! What a member learns reaches the others at once, and leases and locks are granted to one bind at a time: the
 //! simulation of the cluster shows when that holds. A login at another member is answered within
@@ -54,7 +54,7 @@ pub(super) struct Sent {
 pub(super) struct RefusedLogin {
     pub(super) login: ModelLogin,
     /// The member's reason for the rejection, unless the answer came from the cache or the directory. A reason alone
-    /// does not excuse a broken promise.
+    /// does not excuse a broken guarantee.
     reason: Option<RefusalReason>,
 }
 
@@ -165,7 +165,8 @@ impl ModelSite {
     }
 
     fn new_members(count: u64) -> Vec<ModelMember> {
-        // Each state is a full copy, so a member gets only as many buckets as are needed to keep the names apart.
+        // Each state of the model is a full copy, so a member's cache of account reads gets only as many hash buckets
+        // as are needed to keep the names apart.
         let [one, other] = NAME_KEYS.map(|name| name.short() as usize);
         let buckets = (2..64).find(|buckets| one % buckets != other % buckets).unwrap();
         let member = |number| {
@@ -181,7 +182,7 @@ impl ModelSite {
         self.members = Self::new_members(self.members.len() as u64);
     }
 
-    /// Returns true if no read shows the whole counter, so that the members cannot notice its reset.
+    /// Returns true if no read shows the directory's whole failure count, so that the members cannot notice its reset.
     pub(super) fn counts_for_itself(&self) -> bool {
         matches!(self.directory.distortion, Distortion::ControllerForEachMember | Distortion::ClockBehind)
     }
@@ -324,7 +325,8 @@ impl ModelSite {
             Step::Lock { lock, after } => {
                 self.wait(after);
                 bind.lock = Some(lock);
-                // The flow must be safe whatever has happened between its read and its lock.
+                // Report that the account's mutex was free. The bind must be handled safely whatever has happened
+                // between its account read and taking the mutex.
                 StepResult::LockedWithoutWaiting
             }
             Step::TakeSlot(_) => {

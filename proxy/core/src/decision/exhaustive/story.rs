@@ -1,4 +1,4 @@
-//! An action sequence in progress: what each action does, and whether a promise is broken.
+//! An action sequence in progress: what each action does, and whether a guarantee of soft lockout is broken.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::decision::step::{Protection, RefusalReason};
 const FIRST_GUESS: Password = 1_000;
 /// The addresses of an attacker who uses a different one for each guess.
 const MANY_SOURCES: Range<u32> = 20..190;
-/// Lockouts in the model are permanent, so a prevented lockout lasts for this time.
+/// Lockouts in the model are permanent, so the proxy blocks sources for this time in place of a lockout.
 const DAY: Duration = Duration::from_secs(86_400);
 const LIMIT: &str = "the limit on guessing";
 
@@ -219,7 +219,7 @@ impl StoryState {
         None
     }
 
-    /// Counts those of the guesses that will be checked.
+    /// Counts the guesses whose correctness the attacker will learn, and returns false if they exceed the limit.
     fn is_within_limit(&mut self, guesses: &[ModelLogin]) -> bool {
         let Some(allowance) = &mut self.allowance else { return true };
         let sites = self.without_directory.iter().chain([&self.site]);
@@ -259,7 +259,7 @@ impl StoryState {
         None
     }
 
-    /// The error is the promise that is broken.
+    /// Runs one bind. The error names the guarantee that the bind has broken.
     fn bind(&mut self, login: ModelLogin, is_judged: bool) -> Result<Heard, &'static str> {
         let threshold = self.site.directory.threshold;
         // With a threshold of 2, no attempt is left after the first failure, whichever password caused it.

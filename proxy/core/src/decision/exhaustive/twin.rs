@@ -1,5 +1,5 @@
-//! Promises 2 and 3: replays the same incorrect passwords against a directory without the proxy, to determine which
-//! sources may be blocked.
+//! The guarantees about blocking: replays the same incorrect passwords against a directory without the proxy, to
+//! determine which sources may be blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,12 +31,12 @@ impl Twin {
         }
     }
 
-    /// Clears the failure count, as a login or the end of the window does. Neither ends a lockout.
+    /// Clears the failure count, as a login or the end of the observation window does. Neither ends a lockout.
     pub(super) fn clear_counter(&mut self) {
         self.failures = 0;
     }
 
-    /// Ends the lockout, as a flush, a change, or the end of the lockout duration does.
+    /// Ends the lockout, as a flush, a password change, or the end of the lockout duration does.
     pub(super) fn unlock(&mut self) {
         self.since_lock.clear();
     }

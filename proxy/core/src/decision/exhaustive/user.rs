@@ -1,4 +1,4 @@
-//! The promises to the user and to the help desk, checked on copies of the site.
+//! The guarantees to the user and to the help desk, checked on copies of the simulated proxies and directory.
 //!
 //! If the correct password would succeed without the proxy, it succeeds through the proxy by the second try, except for
 //! the rejections that the manual lists. And `explain` correctly predicts the result for that password, also after its
@@ -19,16 +19,16 @@ const SOURCE: u8 = 1;
 pub(super) enum Exception {
     /// One more failure would lock the account, and the password is not known-good.
     OneShortOfLock,
-    /// The password is unknown, and the proxy has itself forwarded a whole budget of failures.
+    /// The password is unknown, and the proxy has itself forwarded as many failures as the failure budget allows.
     BudgetSpent,
-    /// The password is stale, and its failure would leave no attempt.
+    /// The password is stale, and its failure would leave no attempt for the user's new password.
     Stale,
     RememberedAsWrong,
     /// The user's source is blocked, and the same failures would have locked the account without the proxy.
     WouldBeLocked,
 }
 
-/// How many states have needed each exception.
+/// For each documented exception to the guarantees, the number of model states in which it applied.
 pub(super) type Needed = BTreeMap<Exception, usize>;
 
 impl Exception {
@@ -47,7 +47,7 @@ impl Exception {
     }
 }
 
-/// Returns the promise that is broken.
+/// Returns the guarantee to the user or the help desk that is broken, if any.
 pub(super) fn broken_promise(
     history: &History,
     site: &ModelSite,

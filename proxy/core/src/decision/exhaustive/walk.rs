@@ -15,8 +15,8 @@ enum Move {
 }
 
 impl World {
-    /// Visits all states, shortest action sequences first. Returns the number of states, or the broken promise and the
-    /// sequence that breaks it.
+    /// Visits all states, shortest action sequences first. Returns the number of states, or the broken guarantee and
+    /// the sequence that breaks it.
     pub(super) fn check(&self, needed: &mut Needed) -> Result<usize, String> {
         let mut seen = HashSet::new();
         let mut queue = VecDeque::from([Vec::new()]);

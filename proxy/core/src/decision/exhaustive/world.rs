@@ -34,7 +34,7 @@ pub(super) enum Action {
     FailureElsewhere,
     /// Failures that bypass the members lock the account.
     LockElsewhere,
-    /// An unlock, or a login that bypasses the members.
+    /// The directory's failure count is reset, by an unlock or by a login that bypasses the members.
     ResetCount,
     /// The lockout ends. Used in scenarios in which only cached passwords follow.
     Unlock,
@@ -43,7 +43,7 @@ pub(super) enum Action {
     Pause,
     /// A pause that is longer than the observation window.
     LongPause,
-    /// A pause that is longer than a prevented lockout.
+    /// A pause that is longer than the time for which the guess limit blocks a source.
     NextDay,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct World {
     pub(super) kind: Kind,
     pub(super) threshold: u32,
     pub(super) distortion: Distortion,
-    /// Without soft lockout, the same action sequence is also run against a proxy without `directory`.
+    /// Without soft lockout, the same action sequence is also run against a proxy that reads no account state.
     pub(super) has_soft_lockout: bool,
     /// `None` in a scenario with too few guesses to reach the default limit. No guesses are counted there, and no
     /// source may be blocked.

@@ -1,8 +1,8 @@
-//! Decides what a password that the cache has not answered needs before it can be sent.
+//! Decides what must happen before a password that the negative cache has not rejected can be sent to the directory.
 //!
-//! A known-good password takes a slot and is sent. Any other password waits for a lock on its account, has the account
-//! read, and is then [judged](super::after_read). After every wait the account is read again, because other binds may
-//! have raised its failure count in the meantime.
+//! A known-good password takes one of the account's slots for concurrent logins and is sent. Any other password waits
+//! for a cluster-wide mutex on its account, has the account read, and is then [judged](super::after_read). After every
+//! wait the account is read again, because other binds may have raised its failure count in the meantime.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns true if the password is rejected as sprayed. Such a rejection reads no account and uses none of its
-    /// budget.
+    /// failure budget.
     ///
     /// This applies only to accounts without a known login. If a known-good password were forwarded while sprayed ones
     /// were not, an attacker could spray each guess at ten invented names, and then check it against the real account
@@ -48,14 +48,14 @@ impl<D: Driver> FlowContext<'_, D> {
         !self.knows_login(account.map(RecordKey::Account)) && sprays.refuses(credential.name, account)
     }
 
-    /// Continues after the wait for a lock, which may have failed.
+    /// Continues after the wait for the account's cluster-wide mutex, which may have failed.
     ///
-    /// Without the lock on the budget, a password that is not known-good is not sent: together with the bind that holds
-    /// the lock, it could lock the account. A known-good password proceeds and is reported as unprotected; otherwise, a
-    /// flood of guesses could keep the user out just by occupying the lock.
+    /// Without the lock that guards the account's failure budget, a password that is not known-good is not sent:
+    /// together with the bind that holds the lock, it could lock the account. A known-good password proceeds and is
+    /// reported as unprotected; otherwise, a flood of guesses could keep the user out just by occupying the lock.
     pub(super) fn on_locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
         if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
-            // Without soft lockout, the lock only serializes old passwords during a lockout.
+            // Without soft lockout, the account's mutex only serializes old passwords during a lockout.
             let needs_lock = self.has_soft_lockout() || !self.flow.admission.is_locked_out;
             if needs_lock && !self.flow.admission.judgment.is_good() {
                 return self.fail_after_wait(error);
@@ -65,12 +65,13 @@ impl<D: Driver> FlowContext<'_, D> {
         self.judge_again()
     }
 
-    /// Continues with a lock that was free.
+    /// Continues after the account's cluster-wide mutex was acquired without waiting.
     ///
-    /// The first bind of an account has to read it just to learn which lock to take, and would then read it again under
-    /// the lock. That second read is skipped if the record is still empty: any bind that held the lock in between would
-    /// have left its success or failure there. The lock on a password guards no count, so its read is also kept unless
-    /// the record has another password version. Otherwise, the extra read would reveal that the name has an account.
+    /// The first bind of an account has to read the account just to learn which mutex to take, and would then read it
+    /// again while holding the mutex. That second read is skipped if the account's record is still empty: any bind that
+    /// held the mutex in between would have left its success or failure there. The mutex for a single password guards
+    /// no failure count, so there the first read is reused unless the record has another password version. Otherwise,
+    /// the extra read would reveal that the name has an account.
     pub(super) fn on_locked_at_once(&mut self, read: Option<Box<Read>>) -> Step<D::Ticket> {
         let (Some(read), Some((record_key, _))) = (read, self.flow.admission.record_key) else {
             return self.judge_again();
@@ -90,7 +91,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Continues after the wait for a slot.
+    /// Continues after the wait for one of the account's slots for concurrent logins.
     pub(super) fn on_slot_taken(&mut self, result: SlotResult, rate: LoginRate) -> Step<D::Ticket> {
         // If the password was changed, the login that held the slot before has just failed. The logins behind it reuse
         // its answer, or each of them would add a failure.
@@ -110,8 +111,8 @@ impl<D: Driver> FlowContext<'_, D> {
             SlotResult::Together | SlotResult::Missed => Concurrency::Uncontrolled,
         };
         // A routine login reads nothing, so this member may not know the account's threshold, or that an administrator
-        // has exempted it from the lockout since. That matters once its logins overlap or are frequent: an exempt
-        // service account would go on queueing for slots.
+        // has exempted it from the lockout since. That matters once the account's logins overlap or are frequent: an
+        // exempt service account would go on queueing for login slots.
         let needs_policy = result != SlotResult::Alone || rate == LoginRate::Busy;
         if needs_policy && self.accounts.claim_policy_read(&self.flow.credential.name, self.now) {
             return self.read_before();
@@ -124,7 +125,8 @@ impl<D: Driver> FlowContext<'_, D> {
         self.judge_before_read()
     }
 
-    /// Returns the next step for a bind that has no valid read: it has not read the account yet, or has waited since.
+    /// Returns the next step for a bind that has no valid account read: it has not read the account yet, or has waited
+    /// since.
     fn judge_before_read(&mut self) -> Step<D::Ticket> {
         if let Some(step) = self.screen_before_read() {
             return step;
@@ -144,14 +146,15 @@ impl<D: Driver> FlowContext<'_, D> {
                 None => match self.accounts.id(&name) {
                     Some(account) => RecordKey::Account(account),
                     // A read has just found no account. If each guess of a burst now did its own read, the known-good
-                    // password would overtake them all. Waiting for the lock admits only a few at a time.
+                    // password would overtake them all. Waiting for the mutex on the name admits only a few at a time.
                     None if self.may_be_overtaken() => RecordKey::Name(name),
                     None => return self.read_before(),
                 },
             },
         };
-        // Another thread may have found the account a moment ago. Screen before the lock: a bind that waited for its
-        // turn with the lock would hold up the guesses before it, and with them every login of the account.
+        // Another thread may have found the account a moment ago. Apply the guess limit before taking the account's
+        // mutex. A bind that held the mutex while it waited in the guess limit's queue would hold up the guesses ahead
+        // of it, and with them every login of the account.
         if self.flow.admission.screened.is_none()
             && let Some(step) = record_key.account().and_then(|account| self.screen(account, AccountRead::NotYet))
         {
@@ -162,9 +165,10 @@ impl<D: Driver> FlowContext<'_, D> {
         self.flow.admission.judgment.update(Basis::Record(&evidence));
         let is_good = self.flow.admission.judgment.is_good();
         let is_good_under_this_name = is_good && is_last_good;
-        // A mail server may log a user in by DN, and a VPN as `alice@corp.example`. After a change, the former password
-        // could fail under both names at the same moment. So even a known-good password takes the lock if the account
-        // has logins under other names, unless it logs in constantly and would queue behind itself.
+        // A mail server may log a user in by DN, and a VPN as `alice@corp.example`. After a password change, the former
+        // password could fail under both names at the same moment. So even a known-good password takes the cluster-wide
+        // mutex if the account has logins under other names, unless it logs in constantly and would queue behind
+        // itself.
         let may_race = self.has_logins_under_other_names(&record)
             && !self.cache.shards().has_just_succeeded_again(&self.flow.credential, self.now);
         if let Some(lock) =
@@ -175,9 +179,9 @@ impl<D: Driver> FlowContext<'_, D> {
         if is_good_under_this_name && (!self.has_soft_lockout() || record.has_no_attempts_since_success()) {
             return self.send_good(record_key);
         }
-        // Something has failed since the last login, or the password is new to this name, so the counter may be close
-        // to the threshold. If the password has been changed too, a few logins in flight would lock the account. So
-        // they go one at a time, each after a read.
+        // Something has failed since the last login, or the password is new to this name, so the failure count may be
+        // close to the threshold. If the password has been changed as well, a few logins in flight would lock the
+        // account. So logins go one at a time, each after an account read.
         if is_good && let Some(step) = self.take_slot(record_key, SlotLimit::One) {
             return step;
         }
@@ -188,16 +192,16 @@ impl<D: Driver> FlowContext<'_, D> {
         record.logins().any(|name| !self.flow.credential.name_keys().has(name))
     }
 
-    /// Returns true if the record gives no reason to check the name's last known-good password: nothing has failed or
-    /// changed since the last login, and no other name logs in to the account.
+    /// Returns true if the account's record gives no reason to check the name's last known-good password: nothing has
+    /// failed or changed since the last login, and no other name logs in to the account.
     fn allows_routine_login(&self, record: &Record) -> bool {
         record.has_no_attempts_since_success()
             && record.changed_since_login().is_none()
             && !self.has_logins_under_other_names(record)
     }
 
-    /// Sends a known-good password without a read. It only takes a slot, so that the account is not locked if a change
-    /// makes all logins in flight fail.
+    /// Sends a known-good password without an account read. The bind only takes one of the account's limited login
+    /// slots, so that the account is not locked if a password change makes all logins in flight fail.
     fn send_good(&mut self, record_key: RecordKey) -> Step<D::Ticket> {
         self.flow.admission.judgment.update(Basis::LastLogin);
         if self.flow.admission.slots.is_none()

@@ -1,4 +1,5 @@
-//! Takes a bind whose account has been read to the [judge](crate::decision::judge), and carries out the ruling.
+//! Takes a bind whose account has been read to the [judge](crate::decision::judge), and forwards or rejects it as the
+//! judge decides.
 
 use std::time::Duration;
 
@@ -43,13 +44,14 @@ impl<D: Driver> FlowContext<'_, D> {
         let evidence = self.evidence(record_key, &record, password, &read, current_version);
         let class = classify(&evidence);
         self.flow.admission.judgment.update(Basis::Read(class));
-        // Several old passwords may be due at the same moment, and each read would show room for one more failure.
+        // Several old passwords may be due for a retry at the same moment, and each account read would show room for
+        // one more failure.
         let is_retry = evidence.deserves_retry();
         if is_retry && let Some(step) = self.wait_for_budget(record_key) {
             return step;
         }
-        // Without soft lockout, the other members send this password under its own lock, not under the lock on the
-        // budget.
+        // Without soft lockout, the other members hold the mutex for this one password while they send it, not the
+        // mutex for the account's failure budget.
         if was_locked_out && !is_retry && !self.has_soft_lockout() {
             self.flow.admission.lock = None;
         }
@@ -92,7 +94,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Stores what the read shows about the account: its version, failures, and changes.
+    /// Stores what the read shows about the account: its password version, failures, and password changes.
     fn record_read(&mut self, read: &Read) -> Identified {
         let name = self.flow.credential.name;
         let current_version = self.accounts.note(self.cache, name, read, self.now);
@@ -108,8 +110,8 @@ impl<D: Driver> FlowContext<'_, D> {
         Identified { record_key, password, current_version }
     }
 
-    /// Keeps a read that `on_locked_at_once` may be able to use instead of another one. For the budget, it must show no
-    /// failure.
+    /// Keeps an account read so that `on_locked_at_once` may reuse it instead of reading again. If the bind is about to
+    /// take the mutex for the failure budget, the read must show no failure.
     fn keep_read_for_lock(&mut self, step: &Step<D::Ticket>, read: Read) {
         let Step::Lock { lock, after: Duration::ZERO } = step else { return };
         let is_usable = match (lock, &read.found) {
@@ -122,7 +124,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Sends a known-good password, which does not count against the account's budget.
+    /// Sends a known-good password, which does not count against the account's failure budget.
     fn send_login(&mut self, record: &Record, read: Read) -> Step<D::Ticket> {
         let may_lock = self.flow.admission.concurrency != Concurrency::Uncontrolled
             && self.could_lock_if_changed(record, &read, 0);

@@ -1,4 +1,5 @@
-//! Updates the record of an account with the results of reads and the directory's answers.
+//! Updates the record of an account (the history that all members share) with the results of reads and the directory's
+//! answers.
 
 use std::sync::Arc;
 
@@ -15,17 +16,17 @@ use crate::time::Tick;
 /// A bind that the directory has answered.
 pub(super) struct Answered<'a> {
     pub(super) sent: &'a Forwarded,
-    /// The read that followed a refusal.
+    /// The account read that followed the directory's rejection of the bind.
     pub(super) after: Option<&'a Read>,
-    /// Set if that read has found the account.
+    /// Set if the read after the rejection has found the account.
     pub(super) refused: Option<Refused<'a>>,
-    /// True if the directory refuses every password of the account, because it has no grace login left.
+    /// True if the directory rejects every password of the account, because it has no grace login left.
     pub(super) is_for_expiry: bool,
 }
 
 type Events = Vec<(EventKind, Tick)>;
 
-/// The record that an answer goes into.
+/// The account record in which the directory's answer to a bind is stored.
 struct TargetRecord {
     record_key: RecordKey,
     record: Arc<Record>,
@@ -33,10 +34,10 @@ struct TargetRecord {
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Marks the forwarded failures that this server's counter has come to include.
+    /// Notes which of the forwarded failures this server's failure count now includes.
     ///
     /// An OpenLDAP consumer shows a failure only after the provider has replicated it back, so the proxy counts the
-    /// failure itself until then. Without the mark, the proxy would mistake the help desk's unlock for such a delay,
+    /// failure itself until then. Without this note, the proxy would mistake the help desk's unlock for such a delay,
     /// and keep throttling the user's password for minutes.
     pub(super) fn note_shown_failures(&mut self, record_key: RecordKey, read: &Read) {
         let Some(counter) = read.state().and_then(|state| state.failures) else { return };
@@ -49,25 +50,26 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Records a change of the password, if the read shows another version than the record.
+    /// Records a change of the password, if the read shows a password version that differs from the one in the
+    /// account's record.
     ///
     /// Routine logins read nothing, so the other members would keep sending the former password as known-good,
-    /// concurrently with any guesses. Once they have this event, the former password needs the lock on the account like
-    /// any other.
+    /// concurrently with any guesses. Once they have this event, the former password needs the mutex on the account
+    /// like any other.
     pub(super) fn note_change(&mut self, record_key: RecordKey, read: &Read) {
         let Some(version) = read.state().map(|state| state.password_version) else { return };
         let known =
             Some(self.cache.record(record_key)).and_then(|record| record.last_success().zip(record.last_version()));
         if let Some((succeeded_at, _)) = known.filter(|(_, known)| *known != version) {
-            // The member that has seen the last success may have a clock that is ahead. The change must still sort
-            // after it, or it would look as if somebody had logged in since.
+            // The member that has seen the last success may have a clock that is ahead. The password change must still
+            // sort after it, or it would look as if the user had logged in since.
             let at = self.now.max(succeeded_at.next());
             self.add_event(record_key, EventKind::Changed(version), at);
         }
     }
 
-    /// Writes the directory's answer into the record. `effects` has what the cache has learned for the name, and gets
-    /// what is learned for the account.
+    /// Writes the directory's answer into the account's record. `effects` has what the cache has learned for the name,
+    /// and gets what is learned for the account.
     pub(super) fn record_answer(&self, answered: &Answered<'_>, class: VerdictClass, effects: &mut Vec<StoreEffect>) {
         // If a busy service's password is changed, the logins in flight can lock its account. None of them would be
         // recorded as a failure, and `explain` would send the help desk to look for failures that bypassed the proxy.
@@ -104,7 +106,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Returns the record into which this answer goes, or `None` if it is not worth recording.
+    /// Returns the account record in which the directory's answer is stored, or `None` if it is not worth recording.
     fn target_record(&self, answered: &Answered<'_>, class: VerdictClass) -> Option<TargetRecord> {
         let Answered { sent, after, .. } = answered;
         let (credential, selected) = (&self.flow.credential, self.flow.admission.record_key.map(|(key, _)| key));
@@ -124,8 +126,8 @@ impl<D: Driver> FlowContext<'_, D> {
             return None;
         }
         let mut password = self.cache.hasher().password_tags(record_key, self.secret());
-        // The failure counts, but the password may be right. Recorded as its own, it would make Alice's password stale, and
-        // that could be held back after her expiry was lifted.
+        // The failure counts, but the password may be correct and merely expired. If the failure were recorded against
+        // this password, the password would become stale, and could be throttled after the expiry was lifted.
         if answered.is_for_expiry && class.is_wrong() {
             password = password.unrecognizable();
         }
@@ -135,8 +137,8 @@ impl<D: Driver> FlowContext<'_, D> {
     fn success_events(&self, sent: &Forwarded, TargetRecord { record_key, record, password }: &TargetRecord) -> Events {
         let read = sent.state().map(|state| state.password_version);
         let known = record.good_password(*password);
-        // The record knows this password and this name, and there is no failure to clear. An event for each such login
-        // would be gossiped to all members for nothing.
+        // The account's record knows this password and this name, and there is no failure to clear. An event for each
+        // such login would be gossiped to all members for nothing.
         if read.is_none()
             && known.is_some()
             && record.has_no_attempts_since_success()
@@ -152,15 +154,16 @@ impl<D: Driver> FlowContext<'_, D> {
             return Vec::new();
         }
         // Date the success by when it was sent, not by when it was answered. A guess that was answered in between may
-        // have reached the directory after this login had reset the counter, so it must keep counting.
+        // have reached the directory after this login had reset the failure count, so it must keep counting.
         let at = sent.at.max(failed.map_or(Tick(0), |(at, _)| at)).next();
         let version = read.or_else(|| known?.version);
         let mut events = vec![(EventKind::Succeeded { password: password.current, version }, at)];
         if matches!(record_key, RecordKey::Account(_)) {
             events.push((EventKind::LoggedInAs(self.flow.credential.name), at));
         }
-        // The password has failed under the very version under which it now succeeds. So it was changed where no
-        // attribute shows it, and an unchanged version must no longer keep this account's failures valid for a day.
+        // The password now succeeds although it failed earlier, and the account's password version is the same as then.
+        // So it was changed where no attribute shows it, and an unchanged version must no longer keep this account's
+        // failures cached for a day.
         let failed_under_this_version = |(_, failed): (Tick, FailedAttempt)| {
             failed.validity == Validity::UntilChange && failed.presented.version == read
         };
@@ -177,9 +180,10 @@ impl<D: Driver> FlowContext<'_, D> {
         let state = refused.map(|refused| refused.after).or(sent.state());
         let version = state.map(|state| state.password_version);
         let was_counted = refused.is_some_and(|refused| refused.was_counted());
-        // A read-only domain controller shows no counter, but passes the failure on to a writable one, where it counts.
-        // So mark it as shown here. Otherwise, two seconds later, a read at a third controller would take it for a
-        // failure that was never counted, and allow more guesses than the threshold.
+        // A read-only domain controller shows no failure count, but passes the failure on to a writable one, where it
+        // counts. So record the failure as already included in the count. Otherwise, two seconds later, a read at a
+        // third controller would take it for a failure that was never counted, and allow more guesses than the
+        // threshold.
         let is_counted_elsewhere = state.is_some_and(|it| it.failures.is_none() && it.directory.counts_per_server());
         let is_former = refused.is_some_and(|refused| refused.is_former_password());
         let earlier = record.failure(*password);
@@ -197,7 +201,8 @@ impl<D: Driver> FlowContext<'_, D> {
             StoreEffect::Learned { ttl, level, password_version, .. } => Some((*ttl, *level, *password_version)),
             _ => None,
         });
-        // A password that has skipped the cache for a lockout may still have its earlier failure there.
+        // A password that bypassed the cache because the account was locked may still have its earlier failure in the
+        // cache.
         let has_skipped_cache = self.flow.admission.is_locked_out && learned.is_none();
         let identical =
             earlier.filter(|(at, it)| (*at >= sent.at || has_skipped_cache) && it.presented.version == version);
@@ -211,8 +216,8 @@ impl<D: Driver> FlowContext<'_, D> {
             failed = FailedAttempt { validity, until: self.now.after(ttl), level, ..failed };
         } else if is_former {
             // The cache has not stored this failure, as happens if a login with the same password succeeded while this
-            // one was in flight. But the read shows a change, so the password is incorrect now. Without this, it would
-            // be sent again and cost another failure.
+            // one was in flight. But the read shows a password change, so the password is incorrect now. Without this,
+            // it would be sent again and cost another failure.
             failed.validity = Validity::Settling;
         }
         if is_for_expiry {
@@ -223,8 +228,8 @@ impl<D: Driver> FlowContext<'_, D> {
         let at = self.now.max(record.last_success().map_or(Tick(0), Tick::next));
         let purged_at = self.cache.record_purged_at(target.record_key, record);
         let unseen = state.filter(|_| was_counted).and_then(|state| unseen_change(target, state, purged_at, at));
-        // This may be the first read that shows a change. Record that now, so that the next password waits for the
-        // logins that are still in flight with the former one.
+        // This may be the first read that shows a password change. Record that now, so that the next password waits for
+        // the logins that are still in flight with the former one.
         let has_logins = is_former || record.last_success().is_some();
         let changed = version.filter(|_| has_logins && record.last_version() != version).map(EventKind::Changed);
         unseen.into_iter().chain(changed.map(|kind| (kind, at))).chain([(EventKind::Failed(failed), at)]).collect()
@@ -234,9 +239,9 @@ impl<D: Driver> FlowContext<'_, D> {
 /// Returns the account's failure count including this failure, or 0 if the directory is known not to have counted it.
 ///
 /// Active Directory does not count a recent former password, so a phone's old password must not use up the user's
-/// budget there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second must not
-/// look like a prevented lockout. And if a change has cleared the count between the two reads, the earlier failures are
-/// gone, and this one is at most the first.
+/// failure budget there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second
+/// must not look like a prevented lockout. And if a password change has cleared the count between the two reads, the
+/// earlier failures are gone, and this one is at most the first.
 fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
     let was_cleared = |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
     let own_count = sent.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
@@ -254,8 +259,8 @@ fn validity(
 ) -> Validity {
     let Some(state) = state else { return Validity::ForTtl };
     // Active Directory rejects the correct password like an incorrect one if it does not accept the name, as with a
-    // foreign domain, but does not count that failure. If this failure applied to all names, one misconfigured client
-    // would keep the user out everywhere.
+    // name from another domain, but does not count that failure. If this failure applied to all names, one
+    // misconfigured client would keep the user out everywhere.
     if state.directory.refuses_names_like_passwords() && !was_counted && !is_former {
         return Validity::ThisNameOnly;
     }
@@ -265,10 +270,10 @@ fn validity(
     if is_former && decide::is_settling(state) { Validity::Settling } else { Validity::ForTtl }
 }
 
-/// Detects a change that no attribute shows, as with a password behind `{SASL}`.
+/// Detects a password change that no attribute shows, as with a password behind `{SASL}`.
 ///
-/// A known-good password has failed, although the entry shows the same version as when it succeeded. Without this
-/// event, a new password that the user tried too early would stay known-bad for a day. If another password has
+/// A known-good password has failed, although the entry shows the same password version as when it succeeded. Without
+/// this event, a new password that the user tried too early would stay known-bad for a day. If another password has
 /// succeeded since, the change is dated at that success, so that the other password stays known-good.
 fn unseen_change(
     target: &TargetRecord,

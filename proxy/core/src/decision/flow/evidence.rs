@@ -1,4 +1,4 @@
-//! Gathers from the store what the judge needs to know about a bind. It changes nothing.
+//! Gathers from the store what is needed to decide whether a bind is forwarded. It changes nothing.
 
 use bindproxy_config::UnresolvedNames;
 
@@ -15,8 +15,8 @@ use crate::store::record::{Record, RecordKey};
 use crate::time::Tick;
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns the evidence that the store has without a read. It is only enough to tell whether the password is
-    /// known-good.
+    /// Returns what the store knows about the password without an account read. That is only enough to tell whether the
+    /// password is known-good.
     pub(super) fn evidence_before_read<'r>(&self, record: &'r Record, password: PasswordTags) -> Evidence<'r> {
         let name = NameMemory { is_latest_login: self.is_latest_login(record), ..NameMemory::default() };
         let (ttl, now) = (self.cache.ttl(), self.now);
@@ -70,11 +70,11 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns true if the name has no account and `unresolvedNames: Refuse` is set. Otherwise each such name has a
-    /// budget of its own, and if the directory resolves several of them to the same account, their failures add up
-    /// there.
+    /// failure budget of its own, and if the directory resolves several of them to the same account, their failures add
+    /// up there.
     ///
-    /// A name that has logged in keeps its budget. Its known-good password is forwarded, so each rejection would tell
-    /// an attacker that the guess was incorrect.
+    /// A name that has logged in keeps its failure budget and is not rejected outright. Its known-good password is
+    /// forwarded, so each rejection would tell an attacker that the guess was incorrect.
     fn refuses_name(&self, record_key: RecordKey, read: &Read) -> bool {
         let refuses = |it: &bindproxy_config::SoftLockout| it.unresolved_names == UnresolvedNames::Refuse;
         matches!(read.found, Found::Nobody)
@@ -104,7 +104,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// logged in only under another name. The record has dropped the first password by then, and it would be treated as
     /// known-good.
     fn is_latest_login(&self, record: &Record) -> bool {
-        // The record dates a success one tick after it was sent.
+        // The account's record dates a success one millisecond after the bind was sent.
         let time_since = |at: Tick| self.now.max(at).next().next().since(at);
         let is_own = |at| self.cache.shards().has_succeeded_within(&self.flow.credential, time_since(at), self.now);
         self.flow.admission.is_last_good && record.last_success().is_none_or(is_own)

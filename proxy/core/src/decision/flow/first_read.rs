@@ -18,7 +18,8 @@ use crate::store::guess_queue::Awaited;
 use crate::store::record::RecordKey;
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Screens a bind whose account was not known when it began. Returns `None` if its password may be evaluated.
+    /// Applies the guess limit to a bind whose account was not known when the bind began. Returns `None` if its
+    /// password may be evaluated.
     pub(super) fn screen_before_read(&mut self) -> Option<Step<D::Ticket>> {
         if self.flow.admission.screened.is_some() || self.flow.admission.record_key.is_some() {
             return None;
@@ -61,7 +62,8 @@ impl<D: Driver> FlowContext<'_, D> {
         self.after_first_read()
     }
 
-    /// Continues a bind that has no read of its account, and lets the next one follow.
+    /// Continues a bind that has waited for the first read of its account and has no read of its own, and lets the next
+    /// waiting bind follow.
     ///
     /// If the previous bind reached no server, this bind does its own read, and keeps no other bind waiting. Otherwise,
     /// during an outage, twenty logins of a service would wait for their connections one after the other.

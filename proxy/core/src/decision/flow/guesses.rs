@@ -1,4 +1,4 @@
-//! Updates the record of an account with the events that the guess limit needs.
+//! Updates the record of an account (the history that all members share) with the events that the guess limit needs.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::decision::step::{Driver, FlowError, Step};
 use crate::store::PasswordTags;
 use crate::store::record::{AccountEvent, Record, RecordKey};
 
-/// What becomes of the bind for which an account was read.
+/// Whether the bind for which an account was read has its password evaluated, or gets an error.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum BindAfterRead {
     IsJudged,
@@ -29,7 +29,8 @@ impl<D: Driver> FlowContext<'_, D> {
         self.add_events(record_key, event);
     }
 
-    /// Returns the events that count this password, unless it is not a guess or has already been counted.
+    /// Returns the events that count this password toward the guess limit, unless it is not a guess or has already been
+    /// counted.
     pub(super) fn events_of_guess(&self, record: &Record, password: PasswordTags, read: &Read) -> Vec<AccountEvent> {
         let Some((limit, policy)) = self.limit(record, read.state()).zip(read.policy()) else {
             return Vec::new();
@@ -44,8 +45,8 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Ends the flow with an error after a wait that a known-good password would have skipped.
     ///
-    /// That error tells an attacker as much as "wrong password", and the attacker could cause it by keeping the lock on
-    /// the account busy. So the account is read, and the guess is counted.
+    /// That error tells an attacker as much as "wrong password", and the attacker could cause it by keeping the mutex
+    /// on the account busy. So the account is read, and the guess is counted.
     pub(super) fn fail_after_wait(&mut self, error: FlowError) -> Step<D::Ticket> {
         if self.flow.place.is_none() {
             return self.fail(error);

@@ -2,14 +2,15 @@
 
 use crate::decision::judge::{Evidence, PasswordClass};
 
-/// The latest judgment of a password. A known-good password is sent even if its lock or its read fails.
+/// Whether the bind's password is currently considered known-good. A known-good password is sent even if taking the
+/// account's mutex or reading the account fails.
 #[derive(Clone, Copy, Default)]
 #[cfg_attr(test, derive(Hash))]
 pub(super) struct Judgment {
     is_good: bool,
 }
 
-/// The information on which a judgment is based.
+/// The information that decides whether a password is considered known-good.
 #[derive(Clone, Copy)]
 pub(super) enum Basis<'a> {
     /// The name's last login used this password, and the account needs no read.
@@ -27,8 +28,8 @@ impl Judgment {
             Basis::LastLogin | Basis::Read(PasswordClass::KnownGood) => true,
             Basis::Record(evidence) => evidence.is_good(),
             Basis::Read(PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::Unknown) => false,
-            // Only shadow mode sends this bind. If a password that was known-good before the read succeeds there, it
-            // may have raced with a password change, and must not be recorded as known-good again.
+            // Only shadow mode sends a known-bad password. If the password was known-good before the account read and
+            // now succeeds, it may have raced with a password change, and must not be recorded as known-good again.
             Basis::Read(PasswordClass::KnownBad) => self.is_good,
         };
     }

@@ -24,8 +24,8 @@ impl Forwarded {
     /// read is needed.
     ///
     /// 389 DS and FreeIPA count a failure just after they have answered, so the first read may lack it. Until a read
-    /// has shown it, the proxy cannot tell a late count from a counter that was reset. Right after an unlock, it could
-    /// then still count the failure and throttle the user's password.
+    /// has shown it, the proxy cannot tell a late count from a failure count that was reset. Right after an unlock, it
+    /// could then still count the failure and throttle the user's password.
     pub(super) fn pause_for_count(&self, after: Option<&Read>, reads: u32) -> Option<Duration> {
         let (before, after) = (self.state()?, after?.state()?);
         let is_missing = after.failures.is_some() && after.failures == before.failures && after.lock == Lock::Open;
@@ -44,7 +44,7 @@ impl Forwarded {
     }
 }
 
-/// Returns true if the answer says "locked", and the read right after it shows no lock.
+/// Returns true if the answer says "locked", and the read right after it shows no lockout.
 fn is_idle_lock(outcome: &Outcome, after: Option<&Read>) -> bool {
     let Outcome::Verdict { verdict, upstream: _ } = outcome else { return false };
     let Some(state) = after.and_then(Read::state) else { return false };
@@ -58,8 +58,8 @@ impl<D: Driver> FlowContext<'_, D> {
     ///
     /// Only that read shows whether the directory has counted a rejection, and whether the account was changed or
     /// locked in the meantime. If the earlier read was skipped or too slow, another read is worthwhile only for a
-    /// known-good password, whose failure is the first sign of a change. A name without an account is read again too,
-    /// or its faster rejection would reveal that it has no account.
+    /// known-good password, whose failure is the first sign of a password change. A name without an account is read
+    /// again too, or its faster rejection would reveal that it has no account.
     pub(super) fn needs_read(&self, sent: &Forwarded, verdict: &Verdict) -> bool {
         let is_readable = match sent.before.as_ref().map(|before| &before.found) {
             Some(Found::Account(_) | Found::Nobody) => true,
@@ -69,7 +69,8 @@ impl<D: Driver> FlowContext<'_, D> {
         self.flow.protection.reads_accounts() && verdict.code() == code::INVALID_CREDENTIALS && is_readable
     }
 
-    /// Records the directory's answer for the name and for its account. `after` is the read that followed a refusal.
+    /// Records the directory's answer for the name and for its account. `after` is the account read that followed a
+    /// rejection.
     pub(super) fn learn(&mut self, sent: &Forwarded, outcome: Outcome, after: Option<&Read>) -> Step<D::Ticket> {
         self.rehash();
         let Some(mut lease) = self.flow.lease.take() else { return Step::Fail(FlowError::NoDirectory) };
@@ -96,8 +97,8 @@ impl<D: Driver> FlowContext<'_, D> {
             self.accounts.locked.note(state.account, self.now);
         }
         if class.is_some_and(VerdictClass::is_wrong) && settled.effects.is_empty() {
-            // An identical bind was in flight too, and its failure is already stored. `Enforce` would have let this one
-            // wait for that answer, so shadow mode counts it as refused.
+            // An identical bind was in flight too, and its failure is already stored. `Enforce` mode would have let
+            // this one wait for that answer, so shadow mode counts it as rejected.
             self.flow.shadow.note_refusal();
         }
         if let Some(class) = class {
@@ -106,8 +107,8 @@ impl<D: Driver> FlowContext<'_, D> {
         }
         self.out.add(settled);
         let admission = &self.flow.admission;
-        // A burst of an account that is not busy was not reported when it was sent. Now that it has failed, it may have
-        // locked the account, so report it.
+        // A burst of concurrent logins is not reported when it is sent, unless the account logs in constantly. Now that
+        // a login of the burst has failed, the burst may have locked the account, so report it.
         let has_failed_in_burst = admission.concurrency == Concurrency::Burst
             && code == Some(code::INVALID_CREDENTIALS)
             && !admission.counts_as_too_many_logins();

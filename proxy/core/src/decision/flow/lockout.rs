@@ -1,9 +1,9 @@
 //! Treats all passwords of a locked account alike.
 //!
 //! The directory counts no guesses during a lockout. If the steps or the response of a bind depended on its password,
-//! an attacker could test passwords without a limit. So every password skips the cache, waits for the lock on the
-//! budget, has the account read, and is sent. That lock admits one bind at a time, so when the lockout ends, at most one
-//! old password is on its way to the directory.
+//! an attacker could test passwords without a limit. So every password skips the cache, waits for the mutex on the
+//! account's failure budget, has the account read, and is sent. That mutex admits one bind at a time, so when the
+//! lockout ends, at most one old password is on its way to the directory.
 
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ pub(super) fn is_locked<D: Driver>(driver: &D, credential: &Credential, protecti
     protection.reads_accounts() && !driver.accounts().locked.is_empty() && is_locked_by_record(driver, credential, now)
 }
 
-/// A password that has failed since the lockout was read is an exception. The directory has checked it, so the lockout
-/// is over, whatever the entry and our clock say. Without the cache, a phone would lock the account again.
+/// A password that has failed since the lockout was read is not treated as locked out. The directory has checked it, so
+/// the lockout is over, whatever the entry and our clock say. Without the cache, a phone would lock the account again.
 fn is_locked_by_record<D: Driver>(driver: &D, credential: &Credential, now: Tick) -> bool {
     let Some((account, record)) = account_of(driver, credential) else { return false };
     let Some(since) = driver.accounts().locked.since(account, now) else { return false };
@@ -40,7 +40,7 @@ fn is_locked_by_record<D: Driver>(driver: &D, credential: &Credential, now: Tick
 }
 
 impl Flow {
-    /// Returns true if the driver must not do anything for this bind that depends on whether its password was correct.
+    /// Returns true if the session must not do anything for this bind that depends on whether its password was correct.
     pub fn hides_correct_password(&self) -> bool {
         self.admission.is_locked_out || self.may_be_locked
     }
@@ -53,9 +53,10 @@ impl<D: Driver> FlowContext<'_, D> {
             && self.cache.shards().failure_count(&self.flow.credential) >= FAILURES_OF_POSSIBLE_LOCKOUT
     }
 
-    /// Notes whether a read, which [`crate::decision::Accounts`] has already stored, shows a lockout.
+    /// Notes whether an account read, which [`crate::decision::Accounts`] has already stored, shows a lockout.
     ///
-    /// A read that fails ends the lockout too. Otherwise, the cache would stay off while the account cannot be read.
+    /// After a read that fails, the account is no longer treated as locked. Otherwise, its binds would keep bypassing
+    /// the cache while it cannot be read.
     pub(super) fn note_lockout(&mut self, read: &Read) {
         if self.flow.admission.is_locked_out
             && read.state().is_none()
@@ -73,7 +74,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Returns the next step for a bind that has no valid read.
+    /// Returns the next step for a bind at a locked account that has no valid account read.
     pub(super) fn prepare_at_lockout(&mut self) -> Step<D::Ticket> {
         self.flow.admission.judgment.update(Basis::Read(PasswordClass::Unknown));
         let Some((account, _)) = account_of(self.driver, &self.flow.credential) else { return self.read_before() };
@@ -94,9 +95,9 @@ impl<D: Driver> FlowContext<'_, D> {
         self.send(Forwarded { spent, ..self.forwarded(Some(read)) }, None)
     }
 
-    /// Without soft lockout, binds beyond a short queue skip the lock, because they would time out and lose their
-    /// connections. That many different passwords can only come from an attacker, who could lock the account again
-    /// anyway.
+    /// Without soft lockout, binds beyond a short queue skip the account's mutex, because they would time out and lose
+    /// their connections. That many different passwords can only come from an attacker, who could lock the account
+    /// again anyway.
     fn wait_at_lockout(&mut self, record_key: RecordKey) -> Option<Step<D::Ticket>> {
         if !self.has_soft_lockout() && self.flow.place.is_none() {
             let queue = self.cache.guess_queues.lock(record_key, Awaited::Lock);
@@ -108,14 +109,16 @@ impl<D: Driver> FlowContext<'_, D> {
         self.wait_for_budget(record_key)
     }
 
-    /// Returns `None` if the bind has the lock on the budget, or needs none in shadow mode.
+    /// Returns the step that waits for the mutex on the account's failure budget, or `None` if the bind holds it or, in
+    /// shadow mode, needs none.
     pub(super) fn wait_for_budget(&mut self, record_key: RecordKey) -> Option<Step<D::Ticket>> {
         let lock = AccountLock::Budget(record_key);
         let needs_lock = !self.flow.protection.is_shadow && self.flow.admission.lock != Some(lock);
         needs_lock.then(|| self.wait_for_lock(lock, Duration::ZERO))
     }
 
-    /// Applies the checks that a bind has skipped for a lockout which its own read no longer shows.
+    /// Applies the checks that a bind skipped because the account seemed locked, now that its own account read shows no
+    /// lockout.
     pub(super) fn refuse_after_lockout(
         &mut self,
         read: &Read,

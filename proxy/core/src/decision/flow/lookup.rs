@@ -1,5 +1,5 @@
-//! The first steps of a bind, which depend only on its name: the negative cache, single-flight, and the lease from the
-//! member that coordinates the name.
+//! The first steps of a bind, which depend only on its name: the negative cache, single-flight, and permission (a
+//! lease) from the member that coordinates the name.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +19,15 @@ use crate::time::Tick;
 /// What the negative cache says about a bind.
 enum LookedUp<Ticket> {
     Remembered(Arc<Verdict>),
-    /// The bind has the lease. In shadow mode, this also records whether `Enforce` would have answered from the cache.
+    /// The bind has the lease, which is the right to ask the directory while identical binds wait. In shadow mode, this
+    /// also records whether `Enforce` would have answered from the cache.
     Leads {
         lease: Lease,
         shadow: Shadow,
         has_failed_before: bool,
     },
-    /// The store has taken a waiter, so there is a ticket.
+    /// The bind waits for an identical bind. The store has registered it as a waiter, so the ticket on which it waits
+    /// is present.
     Waits(Option<Ticket>),
 }
 
@@ -57,7 +59,8 @@ impl Flow {
         };
         let mut flow = Self::new(credential, source, protection);
         flow.admission.is_locked_out = is_locked_out;
-        // The queue has stayed locked since it had room, so that binds on other threads cannot all take its last place.
+        // The guess limit's queue has stayed locked since it was found to have room, so that binds on other threads
+        // cannot all take its last place.
         if let Some((account, record, queue)) = passed {
             flow.admission.screened = Some(account);
             if matches!(lookup, LookedUp::Leads { .. }) && needs_place(driver, &flow, account, &record) {
@@ -119,7 +122,8 @@ fn look_up<D: Driver>(
         // `hits` includes neither the failure itself nor this attempt, so the password has been sent `hits + 2` times.
         reached_threshold = last.and_then(|it| it.threshold.failures()).filter(|it| *it == hits.saturating_add(2));
         let Some(version) = password_version else {
-            // A slow read has left no version to compare, so only the time of a change shows a later reset.
+            // The account read was too slow when this failure was cached, so there is no password version to compare.
+            // Only the time of the last password change can show a later reset.
             let sent = long_lived_since.filter(|_| !protection.is_shadow)?;
             return last.is_none_or(|it| it.is_outdated(within, now) || it.shows_reset_since(sent)).then_some(false);
         };
@@ -176,7 +180,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Continues as the bind that holds the lease, for which identical binds wait.
+    /// Continues as the one bind that may ask the directory (it holds the lease), while identical binds wait for it.
     fn lead(&mut self) -> Step<D::Ticket> {
         if self.flow.protection.is_shadow || self.flow.admission.is_locked_out {
             return self.admit();
@@ -194,9 +198,9 @@ impl<D: Driver> FlowContext<'_, D> {
         self.ask_coordinator().unwrap_or_else(|| self.admit())
     }
 
-    /// Returns the step that requests a lease, if another member coordinates the name. A password that logs in
-    /// constantly skips this step, or each login of a busy service would wait for the previous one. During a lockout,
-    /// every password skips it, or the coordinator would answer from its cache.
+    /// Returns the step that asks for permission to forward the bind, if another member coordinates the name. A
+    /// password that logs in constantly skips this step, or each login of a busy service would wait for the previous
+    /// one. During a lockout, every password skips it, or the coordinator would answer from its cache.
     fn ask_coordinator(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
         if !self.driver.is_owned_by_peer(credential)
@@ -216,7 +220,8 @@ impl<D: Driver> FlowContext<'_, D> {
             Some(Release::Forward(lease)) => {
                 self.flow.credential = *lease.credential();
                 self.flow.lease = Some(lease);
-                // The identical bind may have logged in, and so disproved the lockout.
+                // The identical bind that this one waited for may have logged in, which shows that the account is not
+                // locked.
                 let Flow { credential, protection, admission, .. } = &mut *self.flow;
                 admission.is_locked_out =
                     admission.is_locked_out && is_locked(self.driver, credential, protection, self.now);
@@ -225,7 +230,7 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Continues after a read that checked whether a cached failure is still valid.
+    /// Continues after an account read that checked whether a cached failure is still valid.
     pub(super) fn on_rechecked(&mut self, remembered: CachedFailure, read: Option<&Read>) -> Step<D::Ticket> {
         let current = read.and_then(|read| self.note_recheck(read));
         if self.flow.admission.is_locked_out {
@@ -234,7 +239,8 @@ impl<D: Driver> FlowContext<'_, D> {
         self.refuse_if_still_wrong(remembered, read, current).unwrap_or_else(|| self.retry())
     }
 
-    /// Continues after a read that checked whether the password was reset after a failure without a version.
+    /// Continues after an account read that checked whether the password was reset since a failure that was cached
+    /// without a password version.
     pub(super) fn on_looked_for_reset(
         &mut self,
         verdict: Arc<Verdict>,
@@ -294,7 +300,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.carry_out(if is_reset { RetryDecision::NewChance } else { RetryDecision::Refuse }, verdict, read)
     }
 
-    /// Applies the retry decision. Returns `None` if the password is tried again.
+    /// Applies the decision on whether a password with a cached failure is tried again. Returns `None` if it is.
     fn carry_out(
         &mut self,
         decision: RetryDecision,
@@ -337,9 +343,9 @@ impl<D: Driver> FlowContext<'_, D> {
             return refusal;
         }
         let mut ticket = None;
-        // Wait under the other key only once. Two members that hash with different keys may each consider the other the
-        // coordinator of the name. Their binds would each find the lease that their member has granted to the other,
-        // and yield to it forever.
+        // Wait for an identical bind under the other hashing key only once. Two members that hash with different keys
+        // may each consider the other the coordinator of the name. Each member's bind would find the attempt that its
+        // member has permitted the other to make, and yield to it forever.
         if let Some(lease) = &self.flow.lease
             && !self.flow.has_waited_under_other_key
         {
@@ -353,10 +359,10 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 }
 
-/// Returns the last read of the name, as it applies to this password.
+/// Returns the last read of the name's account, as it applies to this password.
 ///
-/// That read may have throttled a stale password. If the password has succeeded under another name since, it is
-/// known-good, and this name must not keep rejecting it until the next read.
+/// That read may have shown too many failures to forward a stale password. If the password has succeeded under another
+/// name since, it is known-good, and this name must not keep rejecting it until the next read.
 fn last_read<D: Driver>(driver: &D, credential: &Credential) -> Option<LastRead> {
     let (cache, mut last) = (driver.cache(), driver.accounts().last_read(&credential.name)?);
     if last.throttles_stale

@@ -13,8 +13,8 @@
 //! ask the owner ──► admit (lock, slot, read) ──► send ──► read ──► learn ► pass the answer
 //! ```
 //!
-//! A *routine login* is the common case: the name's last known-good password, with no failure or change since. It needs
-//! no read and no lock, and writes nothing to the record of its account.
+//! A *routine login* is the common case: the name's last known-good password, with no failure or password change since.
+//! It needs no account read and no mutex on the account, and writes nothing to the record of its account.
 
 mod admit;
 mod after_read;
@@ -65,14 +65,15 @@ pub struct Flow {
     /// See [`FlowContext::may_be_locked`]. It is set when the directory rejects the bind.
     may_be_locked: bool,
     shadow: Shadow,
-    /// Identical binds wait for as long as the flow holds this lease.
+    /// The right to ask the directory. Identical binds wait for as long as the flow holds it.
     lease: Option<Lease>,
-    /// Held while the bind waits in a guess limit queue, and while other binds may have to wait there for it.
+    /// The bind's place in a guess limit queue. Held while the bind waits there, and while other binds may have to wait
+    /// there for it.
     place: Option<Place>,
     spray_evidence: Option<SprayEvidence>,
     new_block: Option<Box<Block>>,
     was_throttled: bool,
-    /// True once the flow has given up its lease to an identical bind under the other hashing key.
+    /// True once the flow has yielded to an identical bind that was hashed with the other key during a key rotation.
     has_waited_under_other_key: bool,
     stage: Stage,
 }
@@ -86,14 +87,14 @@ struct Admission {
     screened: Option<AccountId>,
     /// True if this name's last login was with this password.
     is_last_good: bool,
-    /// True if a known-good password is sent without a read, and no account is known for its name.
+    /// True if a known-good password is sent without an account read, and no account is known for its name.
     is_sent_by_name: bool,
     judgment: Judgment,
     /// True if the last read has shown that the directory has locked the account.
     is_account_locked: bool,
-    /// True while the bind takes the path of a [`lockout`].
+    /// True while the bind is handled as one at a locked account ([`lockout`]).
     is_locked_out: bool,
-    /// The record of the account, and the password's hashes in it. `None` for a routine login.
+    /// The record of the account, and the password's hashes in it. `None` for a routine login, which needs no record.
     record_key: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
     locks_taken: u32,
@@ -103,7 +104,8 @@ struct Admission {
     /// True if one login in flight at each member would be too many for the account's threshold.
     has_too_many_members: bool,
     has_waited_for_logins: bool,
-    /// The password version and the time of the write that this bind has waited out. See `pause_for_change`.
+    /// The password version and the time of the entry's last write, for which this bind has already paused. See
+    /// `pause_for_change`.
     waited_out_change: Option<(PasswordVersion, DirectoryTime)>,
 }
 
@@ -115,7 +117,7 @@ enum Concurrency {
     WithinLimit,
     /// Any number, but all with a known-good password.
     Burst,
-    /// Any number, because this bind has given up waiting for a lock or a slot.
+    /// Any number, because this bind has given up waiting for the account's mutex or one of its login slots.
     Uncontrolled,
 }
 
@@ -146,7 +148,7 @@ enum Stage {
     AskingCoordinator,
     AwaitingFirstRead,
     ReadingFirst,
-    /// Holds the read that led to the lock, if reusing it may save another read.
+    /// The bind waits for the account's mutex. Holds the preceding account read, if reusing it may save another read.
     Locking(Option<Box<Read>>),
     TakingSlot,
     ReadingBefore,
@@ -165,10 +167,11 @@ enum Stage {
 struct Forwarded {
     at: Tick,
     before: Option<Box<Read>>,
-    /// The account's failure count before this attempt. Set only if the soft lockout has checked it against the budget.
+    /// The account's failure count before this attempt. Set only if the soft lockout has checked it against the failure
+    /// budget.
     spent: Option<u32>,
     is_stale: bool,
-    /// True if the password is known-bad, and gets an early retry.
+    /// True if the password is known-bad, and is retried before its cached failure has ended.
     is_retry: bool,
 }
 
@@ -188,7 +191,7 @@ struct FlowContext<'a, D: Driver> {
     out: &'a mut Output<D::Waiter>,
 }
 
-/// The result of the first lookup.
+/// The result of the bind's first lookup in the negative cache.
 #[must_use = "an open flow must reach its last step, or be abandoned"]
 pub enum FirstLookup<Ticket> {
     /// The same password has failed for this name, and this was the answer.
@@ -206,7 +209,7 @@ impl Flow {
         self.is_second_try
     }
 
-    /// Returns true if the flow is reading again after the rejection of a name that has no account.
+    /// Returns true if the flow is searching for the account again after the rejection of a name that has no account.
     pub fn has_no_account(&self) -> bool {
         matches!(&self.stage, Stage::ReadingAfter { sent, .. } if sent.has_no_account())
     }
@@ -284,8 +287,8 @@ impl Flow {
         }
     }
 
-    /// Ends the flow as after a transport error, so that the next identical bind gets the lease. Does nothing after its
-    /// end.
+    /// Ends the flow as after a transport error, so that the next identical bind may ask the directory. Does nothing if
+    /// the flow has already ended.
     pub fn abandon<W>(&mut self, cache: &BindCache<W>, now: Tick, out: &mut Output<W>) {
         self.stage = Stage::Ended;
         self.leave_queue(cache, out);
@@ -305,7 +308,8 @@ impl Flow {
         matches!(self.stage, Stage::Ended) && self.lease.is_none() && self.place.is_none()
     }
 
-    /// Returns the block that rejected this bind, if this is the first bind that it has rejected in the whole cluster.
+    /// Returns the guess limit's block that rejected this bind, if this is the first bind that the block has rejected
+    /// in the whole cluster.
     pub fn new_block(&self) -> Option<&Block> {
         self.new_block.as_deref()
     }
@@ -324,7 +328,7 @@ impl Flow {
         self.was_throttled
     }
 
-    /// Returns what the bind has shown about its password, once the flow has ended.
+    /// Returns what the bind contributes to the detection of password spraying, once the flow has ended.
     pub fn spray_evidence(&self) -> Option<SprayEvidence> {
         self.spray_evidence
     }
@@ -382,8 +386,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {
-        // Leave the queue: the directory counts this attempt itself, and a two-factor gateway may take half a minute to
-        // respond.
+        // Leave the guess limit's queue: the directory counts this attempt itself, and a two-factor gateway may take
+        // half a minute to respond.
         self.leave_queue();
         self.flow.stage = Stage::Sent(sent);
         let too_many = self.flow.admission.counts_as_too_many_logins().then_some(UnprotectedAttempt::TooManyLogins);
@@ -419,7 +423,7 @@ impl<D: Driver> FlowContext<'_, D> {
         Some(self.refuse(verdict, RefusalReason::Coalesced))
     }
 
-    /// Ends the flow with an answer that identical binds get too.
+    /// Rejects the bind, and gives the identical binds that wait for it the same answer.
     fn refuse(&mut self, verdict: Arc<Verdict>, reason: RefusalReason) -> Step<D::Ticket> {
         self.flow.stage = Stage::Ended;
         self.leave_queue();

@@ -1,4 +1,4 @@
-//! What is written to the store after the judge has refused a password, and the answer that its client gets.
+//! What is written to the store after the proxy has decided to reject a password, and the answer that its client gets.
 
 use std::sync::Arc;
 
@@ -29,8 +29,8 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Returns the answer to a password that is throttled.
     ///
     /// The failure of a stale password is copied to this name with its TTL already expired. The cache then rejects it
-    /// only for as long as this read is used: a phone does not cause a read with each attempt, and the password is
-    /// still sent as soon as a later read shows that an attempt is available.
+    /// only for as long as this account read is used: a phone does not cause a read with each attempt, and the password
+    /// is still sent as soon as a later read shows that the account can afford another failure.
     pub(super) fn remember_refusal(&mut self, evidence: &Evidence<'_>, is_stale: bool, read: &Read) -> Arc<Verdict> {
         let (credential, verdict, now) = (&self.flow.credential, self.refusal_after(read), self.now);
         let Some(state) = read.state() else { return verdict };
@@ -47,7 +47,7 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Counts a throttled password, and records it so that its next attempt is recognized as a repetition. Returns
-    /// `spent` if it is the first password that is throttled at this failure count.
+    /// `spent`, the account's failure count, if it is the first password that is throttled at that count.
     pub(super) fn record_as_throttled(
         &mut self,
         record_key: RecordKey,
@@ -72,9 +72,9 @@ impl<D: Driver> FlowContext<'_, D> {
         began_at
     }
 
-    /// Returns whether a throttled password is still untried, or `None` if the record does not show it as throttled. It
-    /// is not untried if it has failed since it was throttled, or since the last change, like a phone's password that
-    /// is throttled after its TTL.
+    /// Returns whether a throttled password has yet to be checked by the directory, or `None` if the account's record
+    /// does not show it as throttled. It has been checked if it has failed since it was throttled, or since the last
+    /// password change, like a phone's password that is throttled after its TTL.
     pub(super) fn is_throttled_untried(&self) -> Option<bool> {
         let selected = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key = selected.or_else(|| Some(self.cache.record_of(&self.flow.credential)?.0))?;
@@ -113,10 +113,10 @@ pub(super) fn wrong_password<W>(cache: &BindCache<W>, credential: &Credential, k
     })
 }
 
-/// Marks a known-bad password as stale in the record once it has been sent as many times as the threshold, because it
-/// is then probably stored in a device.
+/// Marks a known-bad password as stale in the account's record once it has been sent as many times as the threshold,
+/// because it is then probably stored in a device.
 ///
-/// Only this member counts the hits, and a flush deletes them. Without the mark, a phone's old password would be
+/// Only this member counts the cache hits, and a flush deletes them. Without the mark, a phone's old password would be
 /// unknown again after a flush, and take the attempt that the help desk intended for the user.
 #[must_use = "effects must be published"]
 pub(super) fn mark_stale_if_from_device<W>(

@@ -23,16 +23,17 @@ pub(super) enum Screening<'a, W> {
     /// Guessing is not limited, or the first read of the name's account is not over yet.
     Skipped,
     Passed(AccountId, Arc<Record>, LockedQueue<'a, W>),
-    /// The source is blocked, and nothing needs to be read or reported.
+    /// The source is blocked by the guess limit, and no account read or report is needed.
     Blocked,
     /// The quick check is not enough: see [`FlowContext::screen`].
     Open(AccountId),
 }
 
-/// Whether the bind has read its account immediately before it is screened.
+/// Whether the bind has read its account immediately before the guess limit is applied.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AccountRead {
-    /// The account was just read. Even if that read failed, it is not repeated to check a block.
+    /// The account was just read. Even if that read failed, it is not repeated to check whether the source is still
+    /// blocked.
     Fresh,
     NotYet,
 }
@@ -83,7 +84,8 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
     Some((account, driver.cache().record(RecordKey::Account(account))))
 }
 
-/// Returns true if the binds after this one must not overtake it, because it may be throttled and counted.
+/// Returns true if this bind may be throttled and counted as a guess, so that later binds of the account must not
+/// overtake it.
 #[inline]
 pub(super) fn needs_place<D: Driver>(driver: &D, flow: &Flow, account: AccountId, record: &Record) -> bool {
     let credential = &flow.credential;
@@ -108,7 +110,7 @@ fn can_be_blocked<D: Driver>(driver: &D, credential: &Credential) -> bool {
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns the next step, or `None` if the bind's password may be evaluated.
+    /// Applies the guess limit. Returns the next step, or `None` if the bind's password may be evaluated.
     pub(super) fn screen(&mut self, account: AccountId, read: AccountRead) -> Option<Step<D::Ticket>> {
         let extra = self.flow.protection.guess_limit()?;
         if self.flow.admission.screened == Some(account) {
@@ -165,7 +167,7 @@ impl<D: Driver> FlowContext<'_, D> {
         None
     }
 
-    /// Returns `None` if it is the bind's turn in this queue.
+    /// Returns the step that waits in this guess limit queue, or `None` if it is the bind's turn.
     fn wait_for_turn(&mut self, account: AccountId, awaited: Awaited) -> Option<Step<D::Ticket>> {
         if self.flow.place.as_ref().is_some_and(|place| place.is_in(RecordKey::Account(account), awaited)) {
             return None;
@@ -175,7 +177,8 @@ impl<D: Driver> FlowContext<'_, D> {
         Some(Step::AwaitIdentical(ticket))
     }
 
-    /// Takes a place in this queue, and gives up any other. Returns a ticket if the bind must wait.
+    /// Takes a place in this guess limit queue, and gives up any other place. If the bind must wait, returns the ticket
+    /// on which it waits.
     pub(super) fn enter_queue(&mut self, record_key: RecordKey, awaited: Awaited) -> Option<D::Ticket> {
         self.leave_queue();
         let mut ticket = None;
@@ -184,7 +187,7 @@ impl<D: Driver> FlowContext<'_, D> {
         ticket
     }
 
-    /// Screens a bind that has waited or read, and resumes it where it left off.
+    /// Applies the guess limit to a bind that has waited or has read its account, and resumes it where it left off.
     pub(super) fn screen_and_go_on(&mut self, account: AccountId, read: AccountRead) -> Step<D::Ticket> {
         match self.screen(account, read) {
             Some(step) => step,
@@ -193,8 +196,8 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Rejects the bind of a blocked source, or reads its account first. A password change ends the prevented lockout,
-    /// and only a read reveals it.
+    /// Rejects the bind of a blocked source, or reads its account first. A password change ends the block, and only a
+    /// read reveals it.
     fn block(&mut self, account: AccountId, blocked: BindOfBlockedSource, read: AccountRead) -> Step<D::Ticket> {
         if read == AccountRead::Fresh {
             self.accounts.note_block_check(account, self.flow.protection.reread_after.unwrap_or_default(), self.now);
@@ -214,7 +217,8 @@ impl<D: Driver> FlowContext<'_, D> {
             let record = self.cache.record(record_key);
             self.flow.new_block = self.limit(&record, None).and_then(|limit| limit.block()).map(Box::new);
         }
-        // An identical bind from another source must not get this answer, so the lease ends without one.
+        // An identical bind from another source must not get this rejection, so the waiting binds are released without
+        // an answer.
         self.flow.abandon(self.cache, self.now, self.out);
         Step::Refuse { verdict: self.refusal(None), reason: RefusalReason::Blocked }
     }

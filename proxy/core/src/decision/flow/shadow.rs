@@ -12,7 +12,8 @@ pub(super) enum Shadow {
 }
 
 impl Shadow {
-    /// Notes that `Enforce` would have refused the bind after its lookup, unless the cache would have answered first.
+    /// Notes that `Enforce` would have rejected the bind after its cache lookup, unless the cache would have answered
+    /// first.
     pub(super) fn note_refusal(&mut self) {
         if *self == Self::WouldForward {
             *self = Self::WouldRefuseLater;

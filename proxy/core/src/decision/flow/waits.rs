@@ -1,5 +1,5 @@
-//! What a bind waits for, so that the binds in flight for an account cannot lock it together: a lock on the account, a
-//! login slot, or a pause after a change of the password.
+//! What a bind waits for, so that the binds in flight for an account cannot lock it together: a cluster-wide mutex on
+//! the account, a login slot, or a pause after a change of the password.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use crate::decision::step::{Driver, FlowError, Slots, Step};
 use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
-/// A bind needs another lock whenever a read leads to another account or shows a newer change. Replicas that disagree
-/// could cause that indefinitely, so a bind that needs more locks than this gets "busy".
+/// A bind needs another account mutex whenever a read leads to another account or shows a newer password change.
+/// Replicas that disagree could cause that indefinitely, so a bind that needs more mutexes than this gets "busy".
 const MAX_LOCKS_PER_BIND: u32 = 4;
-/// The time within which a login that is already in flight is expected to fail, and all members to learn of that
-/// failure.
+/// The time within which a login that is already in flight at a password change is expected to fail, and all members to
+/// learn of that failure.
 pub const LOGIN_DRAIN_TIME: Duration = Duration::from_millis(250);
 
 /// How many of an account's logins may be in flight at this member.
@@ -29,7 +29,8 @@ pub(super) enum SlotLimit {
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns what the bind has to wait for, or `None` if the judge can rule based on this read.
+    /// Returns what the bind has to wait for, or `None` if this account read is enough to decide whether the bind is
+    /// forwarded.
     pub(super) fn wait_before_ruling(
         &mut self,
         class: PasswordClass,
@@ -39,8 +40,8 @@ impl<D: Driver> FlowContext<'_, D> {
         read: &Read,
     ) -> Option<Step<D::Ticket>> {
         let is_good = match class {
-            // The ruling on a known-bad password does not depend on the account's budget, so no other bind can change
-            // it.
+            // The decision about a known-bad password does not depend on the account's failure budget, so no other bind
+            // can change it.
             PasswordClass::KnownBad => return None,
             PasswordClass::KnownGood => true,
             PasswordClass::ProbablyGood | PasswordClass::Stale | PasswordClass::Unknown => false,
@@ -56,8 +57,8 @@ impl<D: Driver> FlowContext<'_, D> {
             return Some(self.fail(FlowError::FailuresUnknown));
         }
         let is_safe = is_good && !self.could_lock_if_changed(record, read, self.driver.members());
-        // The name's last known-good password has already taken the lock on the password before the read, if it needed
-        // it.
+        // If this is the name's last known-good password and it needs the mutex for its password, the bind has already
+        // taken that mutex before the account read.
         let needs_no_lock = is_safe && self.flow.admission.is_last_good;
         if let Some(lock) = self.missing_lock(record_key, password, is_safe).filter(|_| !needs_no_lock) {
             return Some(self.wait_for_lock(lock, Duration::ZERO));
@@ -69,8 +70,9 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(lock) = self.flow.admission.lock.filter(|_| !after.is_zero()) {
             return Some(self.wait_for_lock(lock, after));
         }
-        // After a change, logins with the former password may still be in flight at this member, and the counter does
-        // not show their failures yet. Asking for the only slot waits until they have all ended.
+        // After a password change, logins with the former password may still be in flight at this member, and the
+        // failure count does not show their failures yet. Asking for a login slot with a limit of one waits until they
+        // have all ended.
         record.changed_since_login().and_then(|_| self.take_slot(record_key, SlotLimit::One))
     }
 
@@ -85,8 +87,8 @@ impl<D: Driver> FlowContext<'_, D> {
     fn pause_for_change(&mut self, read: &Read) -> Duration {
         let Some(state) = read.state().filter(|_| self.has_soft_lockout()) else { return Duration::ZERO };
         let dated = if let PasswordChange::Password(changed) = state.changed { Some(changed) } else { None };
-        // A job may write to the entry all the time. Stop waiting for writes before the bind runs out of locks, or the
-        // user could never log in.
+        // A job may write to the entry all the time. Stop waiting for writes before the bind reaches its limit on
+        // taking the account's mutex, or the user could never log in.
         let written = state.last_write.filter(|_| self.flow.admission.locks_taken < MAX_LOCKS_PER_BIND);
         let Some(changed) = dated.max(written) else { return Duration::ZERO };
         let settled = self.flow.admission.waited_out_change.replace((state.password_version, changed));
@@ -99,12 +101,13 @@ impl<D: Driver> FlowContext<'_, D> {
         SETTLING_TIME.saturating_sub(state.read_at.since(changed)).min(SETTLING_TIME / 2)
     }
 
-    /// Returns how long to wait for logins that were sent before the change was recorded. A bind waits for them only
-    /// once.
+    /// Returns how long to wait for logins that were sent before the password change was recorded. A bind waits for
+    /// them only once.
     ///
-    /// Until then, the other members sent the former password as known-good, without a lock. Those logins may be
-    /// failing right now, and a password that is sent concurrently could be the failure that locks the account. Without
-    /// soft lockout, only the former password waits, so that it reuses their failure instead of adding its own.
+    /// Until the change was recorded, the other members sent the former password as known-good, without the account's
+    /// mutex. Those logins may be failing right now, and a password that is sent concurrently could be the failure that
+    /// locks the account. Without soft lockout, only the former password waits, so that it reuses their failure instead
+    /// of adding its own.
     fn pause_for_logins(&mut self, record: &Record, password: PasswordTags) -> Duration {
         let Some(noted_at) = record.changed_since_login() else { return Duration::ZERO };
         let may_have_raced =
@@ -118,11 +121,11 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Returns true if a known-good password, together with the given number of `others` in flight, could lock the
-    /// account if it was changed and the read does not show that.
+    /// account if the password was changed and the read does not show that.
     ///
     /// This happens where changes do not show at all, and at FreeIPA, where a change just after the read leaves the
-    /// counter as it is. At 4 failures of 5, the user's phone would then lock the account. Otherwise there is no such
-    /// risk: OpenLDAP and 389 DS clear the counter with the change, and Active Directory usually does not count the
+    /// failure count as it is. At 4 failures of 5, the user's phone would then lock the account. Otherwise there is no
+    /// such risk: OpenLDAP and 389 DS clear the count with the change, and Active Directory usually does not count the
     /// former password.
     pub(super) fn could_lock_if_changed(&self, record: &Record, read: &Read, others: u32) -> bool {
         let (Some(state), Some(policy)) = (read.state(), read.policy()) else { return false };
@@ -134,8 +137,9 @@ impl<D: Driver> FlowContext<'_, D> {
         may_count && spent > 0 && can_lock && policy.would_lock(spent.saturating_add(others))
     }
 
-    /// Returns the lock that the bind needs and does not hold yet. `is_safe` says that the password is known-good, and
-    /// is not expected to lock the account. The lock on the budget also serves as the lock on a password.
+    /// Returns the account mutex that the bind needs and does not hold yet. `is_safe` says that the password is
+    /// known-good, and is not expected to lock the account. The mutex for the failure budget also serves as the mutex
+    /// for any single password.
     pub(super) fn missing_lock(
         &self,
         record_key: RecordKey,
@@ -158,7 +162,8 @@ impl<D: Driver> FlowContext<'_, D> {
             return step;
         }
         (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
-        // A bind that waits for a lock loses its place in a burst, and has to get a slot again.
+        // A bind that waits for an account mutex is no longer part of a burst (logins sent together beyond the
+        // concurrency limit), and has to get a login slot again.
         if self.flow.admission.concurrency == Concurrency::Burst {
             self.flow.admission.concurrency = Concurrency::WithinLimit;
         }
@@ -170,18 +175,19 @@ impl<D: Driver> FlowContext<'_, D> {
         Step::Lock { lock, after }
     }
 
-    /// Returns the step that takes a slot, unless the bind needs none or already has one under a limit at least as
-    /// strict.
+    /// Returns the step that takes one of the account's slots for concurrent logins, unless the bind needs none or
+    /// already has one under a limit at least as strict.
     ///
-    /// This also applies to Active Directory. It ignores failures of the former password only if the domain keeps a
-    /// password history. Without one, a change would make twenty logins in flight count, and lock the account.
+    /// The limit applies even to Active Directory. It ignores failures of the former password only if the domain keeps
+    /// a password history. Without one, a password change would make twenty logins in flight count, and lock the
+    /// account.
     pub(super) fn take_slot(&mut self, account: RecordKey, limit: SlotLimit) -> Option<Step<D::Ticket>> {
         if !self.has_soft_lockout() || self.flow.admission.concurrency != Concurrency::WithinLimit {
             return None;
         }
         let (admission, members) = (&mut self.flow.admission, self.driver.members());
         let count = match self.accounts.last_read(&self.flow.credential.name).map(|read| read.threshold) {
-            // Until the policy is read, the account may have the lowest threshold.
+            // Until the account's lockout policy is read, assume the lowest threshold and allow one login at a time.
             None => 1,
             // No policy is known that locks the account, or it is exempt, so its logins are not limited.
             Some(Threshold::NeverLocks | Threshold::Unknown) => u32::MAX,

@@ -1,9 +1,9 @@
-//! The attempts that an account has left.
+//! The failed attempts that soft lockout still allows for an account.
 //!
 //! The failure budget is the threshold minus the reserve. Its last attempt is kept for the user's new password. One
-//! extra attempt is granted after a flush, after a change, and whenever the directory's own lockout would have ended,
-//! but never one whose failure would lock the account. Failures that bypassed the members use up the budget, but not
-//! the attempt that is kept for the user.
+//! extra attempt is granted after a flush, after a password change, and whenever the directory's own lockout would have
+//! ended, but never one whose failure would lock the account. Failures that bypassed the members use up the budget, but
+//! not the attempt that is kept for the user.
 
 use std::time::Duration;
 
@@ -20,13 +20,15 @@ use crate::time::Tick;
 const MIN_RETYPE_PAUSE: Duration = Duration::from_secs(1);
 /// A source is no longer considered to be guessing when none of its passwords was throttled for this time.
 const GUESSING_ENDS_AFTER: Duration = Duration::from_secs(10);
-/// Where lockouts do not expire, the attempt that is kept for the user becomes available to any source after this time.
-/// Otherwise, one typo too many would leave the user's own address marked as guessing forever.
+/// Where lockouts do not expire, the failure budget's last attempt, which is kept for the user, becomes available to
+/// any source after this time. Otherwise, one typo too many would leave the user's own address marked as guessing
+/// forever.
 const MAX_RESERVATION: Duration = Duration::from_secs(900);
-/// The reserve that retries of failed passwords must leave when `softLockout` is not set.
+/// The number of attempts below the lockout threshold that retries of failed passwords must leave unused when
+/// `softLockout` is not set.
 pub(in crate::decision) const RETRY_RESERVE: u32 = 2;
 
-/// The budget of one account at one moment.
+/// The failure budget of one account (how many more failures soft lockout allows) at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::decision) struct Budget<'a> {
     pub count: FailureCount<'a>,
@@ -43,21 +45,21 @@ pub(in crate::decision) struct Budget<'a> {
 pub(super) enum AttemptsLeft {
     /// Every unknown password is forwarded.
     Free,
-    /// The last attempt of the budget, or the one that a change or a flush has added.
+    /// The last attempt of the failure budget, or the one that a password change or a flush has added.
     OneForUser,
-    /// The budget is spent, but not by the members alone.
+    /// The failure budget is spent, partly by failures that bypassed the members.
     SpentElsewhere,
-    /// The members have forwarded a whole budget of failures themselves.
+    /// The members have themselves forwarded as many failures as the failure budget allows.
     SpentByProxy,
 }
 
 impl Budget<'_> {
-    /// Treats the last write through a member like a flush, which grants one attempt, if no read shows what the write
-    /// changed.
+    /// Treats the last write to the account through a member like a flush, which grants one extra attempt, if no read
+    /// shows what the write changed.
     ///
-    /// For example, while the service account is locked, a user mistypes twice, a portal resets the password, and the
-    /// user's phone sends the old one. By the members' own count the budget is spent, and the new password would be
-    /// throttled for the lockout duration.
+    /// For example, while the proxy's service account is locked, a user mistypes twice, a portal resets the password,
+    /// and the user's phone sends the old one. By the members' own count the budget is spent, and the new password
+    /// would be throttled for the lockout duration.
     ///
     /// Unlike a flush, a write never grants an attempt whose failure would lock the account. The write may have left
     /// the failure count unchanged, and an attacker can make a write seem to succeed. For the same reason, the guess
@@ -106,7 +108,7 @@ impl Budget<'_> {
         self.count.policy.would_lock(self.count.spent())
     }
 
-    /// Returns true if every password is sent, whatever the budget says.
+    /// Returns true if every password is sent, whatever the failure budget says.
     ///
     /// This applies at a count of 0, or no user could log in at a threshold of 1. It also applies while the account is
     /// locked, because the directory counts nothing then, and to the first failure after [`Lock::Over`], which does not
@@ -116,8 +118,9 @@ impl Budget<'_> {
         spent == 0 || lock.is_in_force() || (lock == Lock::Over && !self.count.has_unshown_failure())
     }
 
-    /// Any password may take the last attempt of the budget while a change has added one for the user. A flush does not
-    /// have this effect: its attempt expires after ten minutes, and the user would then have none.
+    /// Any password may take the last attempt of the failure budget while a password change has added an extra attempt
+    /// for the user. A flush does not have this effect: its extra attempt expires after ten minutes, and the user would
+    /// then have none.
     fn leaves_attempt_of_change(&self, spent: u32) -> bool {
         spent < self.size()
             && !self.count.policy.would_lock(spent.saturating_add(1))
@@ -145,8 +148,8 @@ impl Budget<'_> {
             && !held_since_login.any(is_waiting)
     }
 
-    /// The help desk often sets a new password and flushes immediately afterward. If that flush freed stale passwords,
-    /// a phone's old password would take the attempt that the change granted to the new one.
+    /// The help desk often sets a new password and flushes immediately afterward. If that flush let stale passwords
+    /// through, a phone's old password would take the attempt that the change granted to the new one.
     fn is_flush_after_change(&self, flushed: Tick, state: &AccountState, password: PasswordTags) -> bool {
         let record = self.count.record;
         let unseen = record.last_unseen_change();
@@ -160,13 +163,14 @@ impl Budget<'_> {
     /// Returns true if a flush grants an attempt although, by the members' own count, its failure would lock the
     /// account.
     ///
-    /// If the failure count is hidden, the members cannot see that the help desk has unlocked the account, and would
-    /// keep the user out. So they trust a flush that comes after the last failure.
+    /// If the failure count cannot be read, the members cannot see that the help desk has unlocked the account, and
+    /// would keep the user out. So they trust a flush that comes after the last failure.
     fn is_own_count_overruled(&self) -> bool {
         self.count.counter().is_none() && self.flushed_at >= self.last_failure() && self.has_attempt_of_flush()
     }
 
-    /// Returns true if an exempt account gets the attempt of a change or a flush although its counter is at the threshold.
+    /// Returns true if an account that is exempt from lockout gets the extra attempt that follows a password change or
+    /// a flush, although its failure count is at the threshold.
     ///
     /// The logins of an exempt account are not limited, so a change of a busy service's password makes twenty of them
     /// fail at once. The directory does not lock the account for that, and its new password must be forwarded.
@@ -178,7 +182,7 @@ impl Budget<'_> {
         self.has_attempt_of_flush() || self.count.state.is_some_and(|state| self.has_attempt_of_change(state))
     }
 
-    /// Returns true if a flush has added an attempt beyond the budget, and no login or failure has used it.
+    /// Returns true if a flush has added an attempt beyond the failure budget, and no login or failure has used it.
     ///
     /// This is how the help desk lets a user try a new password after an attack has spent the budget. The attempt
     /// expires, so that it is not left for the next attack.
@@ -189,7 +193,8 @@ impl Budget<'_> {
         now < flushed.after(FLUSH_ATTEMPT_LIFETIME) && !is_used
     }
 
-    /// Returns true if a change of the password has added an attempt beyond the budget, and no failure has used it.
+    /// Returns true if a change of the password has added an attempt beyond the failure budget, and no failure has used
+    /// it.
     ///
     /// In Active Directory and FreeIPA, a change does not reset the failure count. If the budget was spent before the
     /// help desk set a new password, that password would otherwise be throttled.
@@ -199,8 +204,8 @@ impl Budget<'_> {
         if since_change.any(|(_, failed)| self.is_beyond_budget(&failed)) {
             return false;
         }
-        // Members that have no record of the account can tell that the attempt is unused only from the entry: no
-        // failure has come since the change.
+        // Members that have no record of the account can tell that the extra attempt after a password change is unused
+        // only from the entry: no failure has come since the change.
         let follows_failures = match (state.changed, state.last_failure) {
             (PasswordChange::Password(changed), Some(failed)) => failed <= changed,
             _ => false,
@@ -208,15 +213,16 @@ impl Budget<'_> {
         follows_failures || self.is_change_on_record(state)
     }
 
-    /// Returns true if the members themselves have seen a change that no login has followed. They still know about such
-    /// a change after the next failure.
+    /// Returns true if the members themselves have seen a password change that no login has followed. They still know
+    /// about such a change after the next failure.
     fn is_change_on_record(&self, state: &AccountState) -> bool {
         let (record, current) = (self.count.record, state.password_version);
         record.awaits_login_after_change(current) || record.changed_unseen(current) > record.last_success()
     }
 
-    /// Returns true if this failure has used the extra attempt of a change or a flush. A stale password does not: a
-    /// service's logins that were in flight at the change would otherwise use up the attempt of its new password.
+    /// Returns true if this failure has used the extra attempt that a password change or a flush grants. A stale
+    /// password does not: a service's logins that were in flight at the change would otherwise use up the attempt of
+    /// its new password.
     fn is_beyond_budget(&self, failed: &FailedAttempt) -> bool {
         failed.spent > self.size() && !failed.presented.is_stale
     }
@@ -238,8 +244,8 @@ impl Budget<'_> {
     }
 
     /// Returns true if another unknown password from this source was throttled recently, or has failed since the last
-    /// success, change, or flush. Such a source gets the last attempt only by repeating a password; otherwise, an
-    /// attacker would use it up with the next guess.
+    /// success, password change, or flush. Such a source gets the failure budget's last attempt only by repeating a
+    /// password; otherwise, an attacker would use it up with the next guess.
     ///
     /// Stale passwords do not count. A mail server sends the phone's old password and the user's new one from the same
     /// address, and the first must not make the second look like a guess.

@@ -5,7 +5,7 @@ use super::evidence::Evidence;
 use crate::account::{AccountPolicy, AccountState, Lock, Lockout};
 use crate::store::record::Validity;
 
-/// The level of a failure that has had its retry after the TTL.
+/// The TTL escalation level of a cached failure whose password was retried after its first TTL and failed again.
 pub(in crate::decision) const LEVEL_AFTER_RETRY: u8 = 2;
 
 impl Evidence<'_> {
@@ -32,8 +32,8 @@ impl Evidence<'_> {
             && self.now.since(at) >= self.ttl
     }
 
-    /// A job may edit the entry all the time, and each edit lets an old password fail again. The user must keep the
-    /// reserve.
+    /// A job may edit the entry all the time, and each edit lets an old password fail again. These retries must not use
+    /// the attempts that are reserved below the lockout threshold.
     fn has_room_for_retry(&self, state: &AccountState) -> bool {
         if state.checks_no_password() || state.lock == Lock::Hidden {
             return false;

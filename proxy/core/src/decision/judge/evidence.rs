@@ -26,16 +26,17 @@ pub(in crate::decision) struct Evidence<'a> {
     pub now: Tick,
 }
 
-/// What the negative cache knows about the password under the name of this bind. It may know more than the record, from which
-/// guesses displace older failures.
+/// What the negative cache knows about the password under the name of this bind. It may know more than the account's
+/// record, from which guesses displace older failures.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::decision) struct NameMemory {
     /// True if the account's latest login was under this name and with this password.
     pub is_latest_login: bool,
-    /// True if the name's last login used this password, and came after the change that the read shows.
+    /// True if the name's last login used this password, and came after the password change that the account read
+    /// shows.
     pub has_succeeded_since_change: bool,
     pub failure: Option<RememberedFailure>,
-    /// What the read implies for the cached failure. `None` if the read is inconclusive.
+    /// What the account read implies for the cached failure. `None` if the read is inconclusive.
     pub current: Option<CurrentVersion>,
     /// How often this member has rejected the password.
     pub hits: u32,
@@ -66,14 +67,15 @@ impl Evidence<'_> {
             Some(then) => self.version().is_some_and(|now| now != then),
             None => self.may_be_older_than_change(Some(good.at)),
         };
-        // Two changes within one second show as one. Only a login with another password reveals the second change,
-        // except in Active Directory, where the former password stays valid for a while.
+        // Two password changes within one second show as one. Only a login with another password reveals the second
+        // change, except in Active Directory, where the former password stays valid for a while.
         let is_superseded = self.state.is_some_and(|state| !state.directory.spares_former_password())
             && Some(good.at) < self.record.last_success();
         !has_changed_unseen && !has_changed && !is_superseded
     }
 
-    /// Returns the version of the account's password: that of the read, or without one the last in the record.
+    /// Returns the account's password version: the one that the account read shows, or without a read, the last one in
+    /// the account's record.
     ///
     /// If the read has failed, the change that an earlier read has shown still applies. The phone's former password
     /// would otherwise be treated as known-good, and be sent although its failure locks the account.
@@ -81,14 +83,15 @@ impl Evidence<'_> {
         self.state.map(|state| state.password_version).or_else(|| self.record.last_version())
     }
 
-    /// After a rotation of the hashing key, or a login at which the account could not be read, only the name knows the
-    /// password.
+    /// Returns true if only the name's cache entry, and not the account's record, knows that the password is correct.
+    /// That happens after a rotation of the hashing key, or a login at which the account could not be read.
     fn is_known_to_name_only(&self) -> bool {
         self.name.is_latest_login && self.record.failure(self.password).is_none()
     }
 
-    /// Returns true if the password's last login may have come before the last change. It compares their times, because
-    /// that login has no password version. `recorded_at` is its time in the account's record, if it is there.
+    /// Returns true if the password's last login may have come before the last password change. It compares their
+    /// times, because that login has no password version. `recorded_at` is its time in the account's record, if it is
+    /// there.
     ///
     /// A phone may log in while the account cannot be read, and needs no read after that. Without a version to compare,
     /// its password would stay known-good through a change, and be sent although its failure locks the account.
@@ -118,9 +121,9 @@ impl Evidence<'_> {
 
     /// Returns true if a password that has failed or was throttled is assumed to come from a device.
     ///
-    /// A change or a flush gives such a password a second chance as an unknown one, because the user may have tried it
-    /// a moment too early. But a password that has been sent as many times as the threshold is not being typed by a
-    /// person, and stays stale.
+    /// A password change or a flush gives such a password a second chance as an unknown one, because the user may have
+    /// tried it a moment too early. But a password that has been sent as many times as the threshold is not being typed
+    /// by a person, and stays stale.
     pub(super) fn is_stale_without_success(&self) -> bool {
         let failure = self.failure();
         let held = self.record.held(self.password).filter(|held| failure.is_none_or(|(at, _)| at <= held.at));
@@ -166,17 +169,17 @@ impl Evidence<'_> {
         has_changed(version, self.state)
     }
 
-    /// Returns true unless the change was probably just another write to the entry.
+    /// Returns true unless the apparent password change was probably just another write to the entry.
     ///
     /// Where only `modifyTimestamp` shows a change, a job that edits every entry would give the phone's old password a
-    /// second chance each time, until it locks the account. A new password clears the counter, so the proxy assumes a
-    /// password change only if the failures that now count began after the write.
+    /// second chance each time, until it locks the account. A new password clears the failure count, so the proxy
+    /// assumes a password change only if the failures that now count began after the write.
     fn may_be_new_password(&self) -> bool {
         !self.shows_any_write() || self.state.is_some_and(|state| state.failures_began > state.changed.time())
     }
 
-    /// Returns true if the entry is from before the first password change. Its version then differs from that of a login
-    /// because this replica is lagging, and not because the password has changed since that login.
+    /// Returns true if the entry is from before the first password change. Its password version then differs from that
+    /// of a login because this replica is lagging, and not because the password has changed since that login.
     fn predates_all_changes(&self) -> bool {
         self.state.is_some_and(|it| it.changed == PasswordChange::Never && !it.directory.may_clear_change_time())
     }

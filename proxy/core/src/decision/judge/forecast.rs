@@ -1,5 +1,5 @@
-//! Predicts the judge's ruling on the next bind, for `explain`: for each password in the record, and for one that has
-//! never been tried.
+//! Predicts whether the next bind will be forwarded, for `explain`: for each password in the account's record, and for
+//! one that has never been tried.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::time::Tick;
 /// Limits the throttled passwords that are examined: an attack leaves a thousand guesses in the record, and judging
 /// each one involves all the others.
 const MAX_THROTTLED: usize = 32;
-/// Tags are hashes, so no real password or source has these values.
+/// Stand-ins for a password and a source that have never been seen. Real tags are hashes, so none has these values.
 pub(super) const UNKNOWN_PASSWORD: PasswordTag = PasswordTag(0);
 pub(super) const UNKNOWN_SOURCE: SourceTag = SourceTag(0);
 
@@ -44,7 +44,7 @@ pub struct AccountView<'a> {
 
 #[derive(Clone, Debug)]
 pub struct Forecast {
-    /// The outlook for a password that has never been tried, from an address without failures.
+    /// The predicted result of a bind for a password that has never been tried, from an address without failures.
     pub unknown: Outlook,
     /// True if an unknown password must be sent twice from an address that has already tried other passwords.
     pub has_failing_source: bool,
@@ -62,7 +62,7 @@ pub struct Outlook {
 #[derive(Clone, Copy, Debug)]
 pub struct KnownPassword {
     pub password: PasswordTag,
-    /// The outlook from the address that last sent the password.
+    /// The predicted result of a bind with this password from the address that last sent it.
     pub outlook: Outlook,
     pub has_failed_since_change: bool,
     pub accepted: Accepted,
@@ -95,7 +95,8 @@ impl<'a> AccountView<'a> {
         Some(GuessLimit { record, extra: extra_guesses?, state: read.state(), flushed_at, now })
     }
 
-    /// Returns the failures that count against the budget, or `None` if no policy is known that locks the account.
+    /// Returns the failures that count against the failure budget, or `None` if no policy is known that locks the
+    /// account.
     pub fn spent(&self) -> Option<u32> {
         Some(self.count()?.spent())
     }
@@ -166,7 +167,8 @@ impl<'a> AccountView<'a> {
         flushed: Option<Tick>,
     ) -> (PasswordClass, Ruling) {
         let &Self { record, reserve, .. } = self;
-        // Until something fails at the proxy, a login with the last password causes no read, and so sees no change.
+        // Until something fails at the proxy, a login with the last password causes no account read, and so does not
+        // notice a password change.
         let before_read = Evidence { state: None, ..evidence };
         if record.has_no_attempts_since_success() && before_read.is_good() {
             evidence = before_read;

@@ -16,8 +16,8 @@ use crate::store::{Origin, PasswordTag, PasswordTags, Source};
 use crate::time::Tick;
 
 impl Block {
-    /// Returns the block according to the record alone. A read of the account may show that a new password has ended
-    /// it.
+    /// Returns the blocked sources according to the account's record alone. A read of the account may show that a new
+    /// password has ended the block.
     pub fn without_read(record: &Record, extra: u32, now: Tick) -> Option<Self> {
         GuessLimit { record, extra, state: None, flushed_at: record.failures_forgotten_at(), now }.block()
     }
@@ -40,7 +40,7 @@ pub(in crate::decision) struct GuessLimit<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
     pub sources: BlockedSources,
-    /// The end of the prevented lockout.
+    /// The end of the prevented lockout, the period for which the account would be locked without the proxy.
     pub until: Tick,
     /// The number of guesses since the prevented lockout began.
     pub guesses: u32,
@@ -80,9 +80,9 @@ impl Block {
 
 /// Returns true if the password would be a guess that has not been counted. `version` is the account's present one.
 ///
-/// A device that repeats its old token learns nothing new. After a password change, a repeated password does reveal
-/// something, so it counts again: otherwise, an attacker could retry all earlier guesses against each new password for
-/// free. The former password is not a guess at all, and Active Directory would not count it either.
+/// A device that repeats its old password or token learns nothing new. After a password change, a repeated password
+/// does reveal something, so it counts again: otherwise, an attacker could retry all earlier guesses against each new
+/// password for free. The former password is not a guess at all, and Active Directory would not count it either.
 pub(in crate::decision) fn is_uncounted(
     record: &Record,
     password: PasswordTags,
@@ -96,20 +96,21 @@ pub(in crate::decision) fn is_uncounted(
             let has_changed = held.presented.version.zip(version).is_some_and(|(then, now)| then != now);
             has_changed || record.last_unseen_change() > Some(held.at)
         }
-        // A password that got an error was counted, but not throttled. A service would retry its new password all the
-        // time.
+        // A password whose bind got an error was counted as a guess, but not recorded as throttled. It must not count
+        // again, because a service would retry its new password all the time.
         None => !record.guess_counts().any(|(_, count)| password.has(count.last_password)),
     }
 }
 
 impl GuessLimit<'_> {
-    /// Returns the prevented lockout that is in force, with the time of its event.
+    /// Returns the prevented lockout (the period for which the account would be locked without the proxy) that is in
+    /// force, with the time at which it was recorded.
     #[inline]
     fn lock(&self) -> Option<(Tick, PreventedLock)> {
         self.unread_lock().filter(|(_, lock)| !self.is_ended_by_read(lock))
     }
 
-    /// Like [`Self::lock`], by the record alone.
+    /// Like [`Self::lock`], but from the account's record alone, without an account read.
     #[inline]
     fn unread_lock(&self) -> Option<(Tick, PreventedLock)> {
         self.record.prevented_lock().filter(|(_, lock)| self.now < lock.until && self.flushed_at < Some(lock.began))
@@ -138,8 +139,9 @@ impl GuessLimit<'_> {
         }
     }
 
-    /// Returns true if the directory is known to lock the account. For the root DN or an exempt service account it may
-    /// not, and an attacker must not be able to halt an application by typing the name of its account.
+    /// Returns true if the directory is known to lock the account. For the root DN or an exempt service account the
+    /// directory may never lock it, and an attacker must not be able to halt an application by typing the name of its
+    /// account.
     fn can_block_sources(&self) -> bool {
         self.state.is_some_and(|state| !state.policy.is_exempt())
     }
@@ -188,8 +190,9 @@ impl GuessLimit<'_> {
     pub fn blocked_bind(&self, source: Source) -> Option<BindOfBlockedSource> {
         let (at, lock) = self.lock().filter(|(_, lock)| lock.blocks_sources)?;
         let guesses = self.guesses_in(&lock);
-        // The new event is dated immediately after the one that it replaces. So two members write the same event, and
-        // it cannot replace the later event of a prevented lockout that has ended in the meantime.
+        // The event that notes the first blocked bind is dated immediately after the one that it replaces. So two
+        // members write the same event, and it cannot replace the later event of a prevented lockout that has ended in
+        // the meantime.
         let (at, kind, is_known) = if guesses >= self.extra {
             (at, EventKind::PreventedLock(PreventedLock { has_blocked_all: true, ..lock }), lock.has_blocked_all)
         } else {
@@ -230,8 +233,8 @@ impl GuessLimit<'_> {
     }
 
     /// Returns the event by which all members learn what this read has shown: that the prevented lockout is over, or
-    /// that the guess count restarts, as after a Kerberos logon. `was_emptied` says whether the directory's counter has
-    /// gone back to 0, and is `None` if no lockout policy is known.
+    /// that the guess count restarts, as after a Kerberos logon. `was_emptied` says whether the directory's failure
+    /// count has gone back to 0, and is `None` if no lockout policy is known.
     pub fn event_of_read(&self, was_emptied: Option<bool>) -> Option<AccountEvent> {
         if let Some((at, lock)) = self.unread_lock() {
             let (version, changed) = self.newest_version();
@@ -246,8 +249,8 @@ impl GuessLimit<'_> {
         // attacker could spread them out to restart the guess count with each expiry.
         let oldest = self.state.and_then(|state| state.failures_began);
         let has_only_newer = oldest.zip(self.newest_shown()).is_some_and(|(oldest, known)| oldest > known);
-        // A change leaves the counter of Active Directory as it is. But if the guesses at the former password went on
-        // counting, the first attempt with the new password could begin a prevented lockout.
+        // A password change leaves Active Directory's failure count as it is. But if the guesses at the former password
+        // went on counting, the first attempt with the new password could begin a prevented lockout.
         let has_changed = self.state.and_then(|state| state.changed.time()) > self.newest_shown();
         let is_reset = was_emptied? || has_only_newer || has_changed;
         is_reset.then_some(AccountEvent { at: self.now.max(last_began), kind: EventKind::CounterReset })
@@ -291,7 +294,8 @@ impl GuessLimit<'_> {
         [count, event].into_iter().chain(self.raised_source(guess.source, &lock, 0)).collect()
     }
 
-    /// Returns this member's count with one more guess. If it no longer `counts`, it restarts after `restarted_at`.
+    /// Returns this member's guess count for the account, increased by one. If `counts` says that the earlier guesses
+    /// no longer count, the count restarts after `restarted_at`.
     fn raised_count(&self, guess: Guess, restarted_at: Tick, counts: impl Fn(&GuessCount) -> bool) -> AccountEvent {
         let own = self.record.guess_counts().find(|(_, count)| count.member == guess.member);
         let now = self.now.max(restarted_at.next());
@@ -310,7 +314,8 @@ impl GuessLimit<'_> {
         AccountEvent { at: own.map_or(now, |(at, _)| now.max(at.next())), kind: EventKind::Guesses(count) }
     }
 
-    /// Returns the source with `more` guesses, unless it has enough guesses to be blocked already.
+    /// Returns the event that adds `more` guesses to this source's count, unless it has enough guesses to be blocked
+    /// already.
     fn raised_source(&self, source: Source, lock: &PreventedLock, more: u8) -> Option<AccountEvent> {
         let known = self.record.guessing_source(lock, source.tag());
         let (at, earlier) = known.map_or((lock.began, 0), |(at, guessing)| (at, guessing.guesses));

@@ -47,7 +47,8 @@ pub enum PasswordClass {
 pub(super) enum Guard<'a> {
     /// No known policy would lock the account, or the guess limit leaves the decision to the directory.
     NoLockout,
-    /// `directory` without `softLockout`, which only limits the second chances of passwords that have failed.
+    /// Account state tracking (`directory`) without `softLockout`. The budget only limits retries of passwords that
+    /// have already failed.
     Retries(Budget<'a>),
     SoftLockout(Budget<'a>),
     /// No account has the name, and `unresolvedNames: Refuse` applies to it.
@@ -63,7 +64,7 @@ impl<'a> Guard<'a> {
         }
     }
 
-    /// Returns the account's failure count, if soft lockout checks it against a budget.
+    /// Returns the account's failure count, if soft lockout checks it against a failure budget.
     pub(super) fn spent(&self) -> Option<u32> {
         match self {
             Self::SoftLockout(budget) => Some(budget.count.spent()),
@@ -85,7 +86,7 @@ pub enum Reason {
     NoAccount,
     /// One more failure would lock the account.
     WouldLock,
-    /// The password is unknown, and the proxy has itself forwarded a whole budget of failures.
+    /// The password is unknown, and the proxy has itself forwarded as many failures as the failure budget allows.
     BudgetSpent,
     /// The password is unknown. It gets the attempt that is kept for the user when it is sent again after a pause.
     NotRepeated,
@@ -110,7 +111,7 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
     }
 }
 
-/// `source` stands for the client's address.
+/// Decides whether a password of this class is forwarded. `source` stands for the client's address.
 pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
     let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
     let password = evidence.password;
@@ -118,24 +119,25 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
         (PasswordClass::KnownBad, _) => Ruling::Refuse(Reason::RememberedAsWrong),
         (PasswordClass::KnownGood, _) | (_, Guard::NoLockout) => Ruling::Send,
         (_, Guard::UnresolvedName) => Ruling::Refuse(Reason::NoAccount),
-        // A change gives the phone's old password a second chance. A proxy that reads no accounts would have kept it in the
-        // cache, so it must not be the failure that locks the account.
+        // A password change gives the phone's old password a second chance. A proxy that reads no accounts would have
+        // kept it in the cache, so it must not be the failure that locks the account.
         (PasswordClass::Stale, Guard::Retries(budget)) if evidence.has_failed() => {
             send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt)
         }
         (_, Guard::Retries(_)) => Ruling::Send,
-        // `Free` means that an attempt is left for the user even if this one fails. With a budget of 3, that is the
-        // case at 0 and 1 failures. After a change it is also the case at 2, or a phone's old password and one typo
-        // would cost the user a second try. The remaining attempt must not be one whose failure locks the account, so a
-        // threshold of 3 is free only at 0.
+        // `Free` means that an attempt is left for the user even if this one fails. With a failure budget of 3, that is
+        // the case at 0 and 1 failures. After a password change it is also the case at 2, or a phone's old password and
+        // one typo would cost the user a second try. The remaining attempt must not be one whose failure locks the
+        // account, so with a threshold of 3, `Free` applies only at 0 failures.
         (_, Guard::SoftLockout(budget)) if budget.left() == AttemptsLeft::Free => Ruling::Send,
         // This is most likely the correct password, and only an attribute such as the telephone number has changed, so
-        // it may use the reserve. But if the password was changed after all, its failure must not lock the account.
+        // it may use the attempts that are reserved beyond the failure budget. But if the password was changed after
+        // all, its failure must not lock the account.
         (PasswordClass::ProbablyGood, Guard::SoftLockout(budget)) => send_if(!budget.would_lock(), Reason::WouldLock),
         (PasswordClass::Stale, Guard::SoftLockout(budget)) if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
-        // A phone polls every minute. If it could take the last attempt, the user would never get it. But a job may
-        // have set the same password again, which makes the correct one stale, so the help desk can grant an attempt
-        // with a flush.
+        // A phone polls every minute. If it could take the failure budget's last attempt, the user would never get it.
+        // But a job may have set the same password again, which makes the correct one stale, so the help desk can grant
+        // an attempt with a flush.
         (PasswordClass::Stale, Guard::SoftLockout(budget)) => send_if(
             budget.is_stale_freed_by_flush(password) && !evidence.has_failed_since_change(),
             Reason::WouldLeaveNoAttempt,
@@ -149,9 +151,9 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
                 Reason::NotRepeated,
             ),
             _ if budget.would_lock() => Ruling::Refuse(Reason::WouldLock),
-            // The budget was used up outside the proxy, such as by a mapped drive with NTLM, or by an attacker before
-            // the proxies restarted. Without the proxy, the user's login would now reset the failure count, so the user
-            // gets an attempt. The first try looks like a guess, but the second does not.
+            // The failure budget was used up outside the proxy, such as by a mapped drive with NTLM, or by an attacker
+            // before the proxies restarted. Without the proxy, the user's login would now reset the failure count, so
+            // the user gets an attempt. The first try looks like a guess, but the second does not.
             AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
             AttemptsLeft::SpentByProxy => Ruling::Refuse(Reason::BudgetSpent),
         },

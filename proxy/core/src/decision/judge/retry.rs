@@ -1,4 +1,4 @@
-//! Predicts the judge's ruling if the password of a cached failure were sent again, for `explain`.
+//! Predicts whether the password of a cached failure would be forwarded if it were sent again, for `explain`.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::time::Tick;
 /// A failure in the negative cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CachedAttempt {
-    /// `None` if the member's reply lacks it.
+    /// When the failed bind was sent. `None` if the reply of the member that has the failure lacks that time.
     pub sent_at: Option<Tick>,
     pub password_version: Option<PasswordVersion>,
     /// False if its TTL is over.
@@ -34,7 +34,7 @@ pub enum NextTry {
 }
 
 impl NextTry {
-    /// Returns what all these possibilities have in common.
+    /// Returns the prediction that all these possible results agree on.
     pub fn of_all(possible: impl IntoIterator<Item = Self>) -> Option<Self> {
         possible.into_iter().reduce(|one, other| if one == other { one } else { Self::Uncertain })
     }
@@ -46,8 +46,8 @@ impl NextTry {
 }
 
 impl AccountView<'_> {
-    /// Follows the same steps as a bind: the guess limit, the cache, and then the judge. `reread_after` is
-    /// `checkSeconds`.
+    /// Follows the same steps as a bind: the guess limit, the cache, and then the rules for the password's class.
+    /// `reread_after` is `checkSeconds`.
     pub fn next_try(&self, cached: &CachedAttempt, reread_after: Duration) -> NextTry {
         match (self.block().map(|block| block.sources), self.next_try_unless_blocked(cached, reread_after)) {
             (Some(BlockedSources::All), _) | (_, NextTry::Refused) => NextTry::Refused,
@@ -72,7 +72,7 @@ impl AccountView<'_> {
         });
         let decision = match (failure, current) {
             (Some(failure), Some(current)) => decide::repeated(&failure, current),
-            // The bind's own read may succeed, although this one has not.
+            // The account read for this prediction has failed, but the next bind's own read may succeed.
             (Some(_), None) => return NextTry::Uncertain,
             // A failure that lasts only for `firstTTLSeconds` is not retried early, and `cached` does not show whether
             // this is such a failure.
@@ -109,9 +109,10 @@ impl AccountView<'_> {
 
     /// Returns the passwords that a cached failure may be about, each from its last address and from a new one.
     ///
-    /// The cache hashes a password with its name and the record with its account, so only the time connects the two.
+    /// The cache hashes a password with its name, whereas the account's record hashes it with the account, so only the
+    /// time of the failure connects the two.
     fn candidates(&self, sent_at: Tick) -> Vec<(PasswordTag, SourceTag)> {
-        // The copy of a failure under another name is stamped one tick after that failure.
+        // The copy of a failure under another name is dated one millisecond after that failure.
         let later = || self.record.failures().filter(|(at, _)| at.next() >= sent_at);
         let soon_after = later().take_while(|(at, _)| *at <= sent_at.after(USUAL_ANSWER_TIME));
         let mut failed: Vec<_> = soon_after.map(|(_, it)| (it.presented.password, it.presented.source)).collect();

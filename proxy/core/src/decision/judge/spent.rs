@@ -26,31 +26,31 @@ pub(in crate::decision) struct FailureCount<'a> {
 }
 
 impl FailureCount<'_> {
-    /// Returns the number of failures that count: the directory's counter, or more if the members have forwarded
-    /// failures that it cannot show yet. Going by the counter alone, an attacker would get a fresh budget at each
-    /// replica.
+    /// Returns the number of failures that count: the directory's failure count, or more if the members have forwarded
+    /// failures that it cannot show yet. Going by the directory's count alone, an attacker would get a fresh failure
+    /// budget at each replica.
     pub(in crate::decision) fn spent(&self) -> u32 {
         self.by_record(|_| true).max(self.counter().unwrap_or(0))
     }
 
-    /// Like [`Self::spent`], but without the failures that may merely have survived the last login at a provider.
-    /// Throttling passwords because of those costs little, but a user must not be blocked for failures that a login has
-    /// cleared.
+    /// Like [`Self::spent`], but without the failures that may merely have survived the last login at an OpenLDAP
+    /// provider. Throttling passwords because of those costs little, but a user must not be blocked for failures that a
+    /// login has cleared.
     pub(super) fn spent_for_certain(&self) -> u32 {
         let before_login = self.by_record(|at| self.record.last_success() > Some(at));
         self.by_record(|_| true).saturating_sub(before_login).max(self.counter().unwrap_or(0))
     }
 
-    /// Returns the failure count including the recorded failures, from the selected times, that the directory's count
-    /// may lack.
+    /// Returns the failure count, including the failures in the account's record that the directory's count may lack.
+    /// `is_meant` selects those failures by their time.
     fn by_record(&self, is_meant: impl Fn(Tick) -> bool) -> u32 {
         let counts_per_server = self.state.is_some_and(|state| state.directory.counts_per_server());
         let mut spent = 0_u32;
         for (at, failed) in self.record.failures().filter(|(at, failed)| is_meant(*at) && !self.has_ended(*at, failed))
         {
             // Each domain controller shows only its own failures, but they add up. So once one failure is missing from
-            // this counter, all later ones come on top of it: one at DC1 and then two at DC2 are three, although DC2
-            // shows 2.
+            // this controller's count, all later ones come on top of it: one at DC1 and then two at DC2 are three,
+            // although DC2 shows 2.
             if self.may_be_missing(at, &failed) || (counts_per_server && spent > 0) {
                 // Two members that failed at the same moment may have stored the same count, so each failure adds at
                 // least one.
@@ -60,14 +60,16 @@ impl FailureCount<'_> {
         spent
     }
 
-    /// Returns how many of the counted failures the members have forwarded themselves. Only these use up the user's
-    /// attempt: if a mapped drive has failed three times with NTLM, the user must still be able to log in, just as
-    /// without the proxy.
+    /// Returns how many of the counted failures the members have forwarded themselves. Only these use up the attempt
+    /// that is kept for the user: if a mapped drive has failed three times with NTLM, the user must still be able to
+    /// log in, just as without the proxy.
     pub(super) fn forwarded(&self) -> u32 {
         let counting = self.record.failures().filter(|(at, failed)| !self.has_ended(*at, failed));
-        // A failure with a lower number than the one before shows that the counter was reset in between.
+        // A failure that was recorded with a lower failure count than the one before shows that the count was reset in
+        // between.
         let forwarded = counting.fold(0_u32, |earlier, (_, failed)| failed.spent.min(earlier.saturating_add(1)));
-        // Without a counter, the proxy knows of no other failures. The record may have lost some of its own.
+        // If the directory shows no failure count, all known failures are the proxy's own. Use their total, because the
+        // account's record may have dropped some of the individual failures.
         if self.counter().is_some() { forwarded } else { self.spent() }
     }
 
@@ -96,7 +98,8 @@ impl FailureCount<'_> {
         Tick(self.now.0.saturating_sub(ago))
     }
 
-    /// Returns true if the failure was never counted, or was ended by the window, a change or a success.
+    /// Returns true if the failure was never counted, or was ended by the observation window, a password change, or a
+    /// success.
     fn has_ended(&self, at: Tick, failed: &FailedAttempt) -> bool {
         if failed.spent == 0
             || self.policy.window.is_some_and(|window| self.now.since(at) > window + TIMESTAMP_ROUNDING)
@@ -112,8 +115,8 @@ impl FailureCount<'_> {
         self.record.last_success() > Some(at) && !self.may_be_at_provider(failed)
     }
 
-    /// Returns true if the password was changed after this failure, at a directory that clears the counter with a
-    /// change. A failure under the new version is never cleared, however close the two times are.
+    /// Returns true if the password was changed after this failure, at a directory that clears the failure count with a
+    /// change. A failure under the new password version is never cleared, however close the two times are.
     fn was_cleared_by_change(&self, at: Tick, failed: &FailedAttempt) -> bool {
         let Some(state) = self.state.filter(|state| !state.directory.keeps_failures_after_change()) else {
             return false;
@@ -128,13 +131,14 @@ impl FailureCount<'_> {
             && self.state.is_some_and(|it| it.failures.is_some() && it.directory.may_count_at_provider())
     }
 
-    /// Returns true if the counter that was read may lack this failure, so that the members must count it themselves.
-    /// Otherwise the counter is trusted, because only it shows that the help desk has unlocked the account.
+    /// Returns true if the failure count that was read may lack this failure, so that the members must count it
+    /// themselves. Otherwise the directory's count is trusted, because only it shows that the help desk has unlocked
+    /// the account.
     fn may_be_missing(&self, at: Tick, failed: &FailedAttempt) -> bool {
         let Some(state) = self.state.filter(|state| state.failures.is_some()) else { return true };
         let age = self.now.since(at);
         // The entry lists only older failures. Either the server lacks this one, or its clock is behind and its
-        // failures look as if they had left the window.
+        // failures look as if they had left the observation window.
         let is_behind = self.last_shown().is_some_and(|last| last.after(TIMESTAMP_ROUNDING) < at);
         match failed.shown_by {
             Some(_) if state.directory.lists_failures() && is_behind => true,
@@ -143,7 +147,7 @@ impl FailureCount<'_> {
             // Another server has shown the failure. Replication takes a while, and `badPwdCount` is never replicated.
             Some(_) => state.directory.counts_per_server() || age < REPLICATION_DELAY,
             None if self.may_be_at_provider(failed) => age < CONSUMER_DELAY,
-            // No server has shown the failure. A plugin may be about to count it; after the settling time, it was
+            // No server has shown the failure. A plugin may be about to count it; after `SETTLING_TIME`, it was
             // evidently not counted.
             None => age < SETTLING_TIME,
         }

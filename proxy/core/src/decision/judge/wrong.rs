@@ -29,8 +29,8 @@ impl Evidence<'_> {
             Validity::Settling if !has_settled(record, state, failure) => None,
             Validity::Settling | Validity::UntilChange => Some(current),
         };
-        // The failure of a former password stays valid for as long as the change is settling, even if its TTL is over.
-        // Only then can we tell whether there was a second change.
+        // The failure of a former password stays valid during the first moments after a password change, even if its
+        // TTL is over. Only afterward can we tell whether there was a second change within the same second.
         let is_live = now < failed.until || (version.is_none() && decide::is_settling(state));
         let password_version = version.unwrap_or(decide::for_ttl(current));
         let remembered = RememberedFailure { password_version, is_live, age: now.since(at) };
@@ -39,7 +39,7 @@ impl Evidence<'_> {
     }
 }
 
-/// Returns true once it is clear that there was no second change in the same second as the last one.
+/// Returns true once it is clear that there was no second password change in the same second as the last one.
 ///
 /// Suppose the former password failed just after a change. A second change could have set it again invisibly, and the
 /// correct password would then be rejected for a day. But that change would have cleared the failure count, and no
@@ -50,10 +50,11 @@ fn has_settled(record: &Record, state: &AccountState, failure @ (failed_at, _): 
             || record.has_success_under(state.password_version, failed_at))
 }
 
-/// Returns true if the account has failures, and no change can have cleared this one from the count.
+/// Returns true if the account has failures, and no password change can have cleared this one from the count.
 ///
-/// A count that the later failures explain proves nothing, or a typo after a second change would hide that it cleared the
-/// count. The counts at those later failures are evidence too, because this one may have expired from the count since.
+/// A failure count that later failures alone can explain proves nothing. Otherwise, a typo after a second password
+/// change would hide that the change cleared the count. The counts recorded at those later failures are checked as
+/// well, because this failure may have expired from the count since.
 fn count_rules_out_change(record: &Record, state: &AccountState, (failed_at, failed): (Tick, FailedAttempt)) -> bool {
     let Some(count) = state.failures.filter(|count| *count > 0) else { return false };
     if state.directory.keeps_failures_after_change() {

@@ -17,36 +17,37 @@ use self::pace::{LoginCounter, LoginTimes};
 use crate::store::record::RecordKey;
 use crate::time::ProcessTick;
 
-/// The longest wait that is planned for a known-good password. If the queue would take longer, it is sent as a burst: a
-/// service that logs in 100 times a second would otherwise be far slower through the proxy than without it.
+/// The longest wait that is planned for a known-good password. If the queue would take longer, all waiting logins are
+/// sent at once, as a *burst*: a service that logs in 100 times a second would otherwise be far slower through the
+/// proxy than without it.
 const MAX_PLANNED_WAIT: Duration = Duration::from_millis(150);
-/// How long after a success newly arriving logins may still be sent in a burst. A browser's twenty requests are
-/// identical binds, so nineteen wait for the first one in the store, and reach this queue only just after it has
-/// succeeded.
+/// How long after a success newly arriving logins may still be sent in a burst (all at once, beyond the concurrency
+/// limit). A browser's twenty requests are identical binds, so nineteen wait for the first one in the store, and reach
+/// this queue only just after it has succeeded.
 const SUCCESS_VOUCHES_FOR: Duration = Duration::from_millis(50);
 
-/// A bind's request for a login slot.
+/// A bind's request for a login slot, one of the limited places for an account's concurrent logins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Slots {
     pub account: RecordKey,
     /// The limit: the bind gets a slot when fewer than this number are taken, and no other bind has waited longer.
     pub count: u32,
-    /// Only a bind with a known-good password may be sent in a burst.
+    /// Only a bind with a known-good password may be sent in a burst (beyond the concurrency limit).
     pub is_for_good_password: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum SlotResult {
-    /// No other bind of the account had a slot.
+    /// No other bind of the account had a login slot.
     Alone,
     AmongOthers,
     /// The bind is sent beyond the limit, in a burst with all other binds that were waiting when a login succeeded.
     Together,
-    /// No slot became free in time.
+    /// No login slot became free in time.
     Missed,
 }
 
-/// Represents a bind while it waits for a slot.
+/// Represents a bind while it waits for a login slot.
 pub trait SlotWaiter {
     fn has_given_up(&self) -> bool;
 }
@@ -72,7 +73,7 @@ struct Waiting<W> {
 pub struct AcceptedLogin {
     pub sent_at: ProcessTick,
     pub answered_at: ProcessTick,
-    /// True after [`SlotResult::Together`].
+    /// True if the login was sent in a burst, beyond the concurrency limit ([`SlotResult::Together`]).
     pub was_in_burst: bool,
 }
 
@@ -90,7 +91,7 @@ impl<W> Default for LoginQueue<W> {
 }
 
 impl<W: SlotWaiter> LoginQueue<W> {
-    /// Takes a slot if one is free, and no other bind is waiting for it.
+    /// Takes a login slot if one is free, and no other bind is waiting for it.
     pub fn try_take(&mut self, slots: Slots) -> Option<SlotResult> {
         if self.first_waiting().is_some() || self.in_flight >= slots.count {
             return None;
@@ -110,39 +111,42 @@ impl<W: SlotWaiter> LoginQueue<W> {
 
     pub fn note_success(&mut self, AcceptedLogin { sent_at, answered_at, was_in_burst }: AcceptedLogin) {
         self.counter.note(answered_at);
-        // The logins of a burst wait for each other at the directory. If their times counted, one burst would cause the next.
+        // The logins of a burst, which are sent all at once, wait for each other at the directory. If their durations
+        // counted toward the usual login time, one burst would cause the next.
         if !was_in_burst {
             self.times.note(answered_at.since(sent_at));
         }
-        // A login from before a change may be answered after the first one that has failed because of that change. If
-        // its success started a burst, all waiting logins would fail and lock the account.
+        // A login from before a password change may be answered after the first one that has failed because of that
+        // change. If its success released all waiting logins at once, they would all fail and lock the account.
         if self.refused_at < Some(sent_at) {
             self.succeeded_at = Some(answered_at);
         }
     }
 
-    /// Notes that the directory has refused a login that had a slot.
+    /// Notes that the directory has rejected a login that held one of the account's login slots.
     pub fn note_refusal(&mut self, now: ProcessTick) {
         (self.succeeded_at, self.refused_at) = (None, Some(now));
     }
 
-    /// Takes a slot for the bind that has waited longest, if one is free.
+    /// Takes a login slot for the bind that has waited longest, if one is free.
     pub fn next_in_order(&mut self) -> Option<W> {
         self.first_waiting().filter(|slots| self.in_flight < slots.count)?;
         self.in_flight += 1;
         self.waiting.pop_front().map(|first| first.waiter)
     }
 
-    /// Takes slots beyond the limit for all waiting binds, if a login has just succeeded and they would wait too long.
+    /// Takes login slots beyond the concurrency limit for all waiting binds, if a login has just succeeded and they
+    /// would wait too long.
     pub fn take_burst(&mut self, now: ProcessTick) -> Option<Vec<W>> {
         let last = self.waiting.back()?;
         self.succeeded_at.filter(|at| now.since(*at) <= SUCCESS_VOUCHES_FOR)?;
         // Decide by the usual login time, not by the time that has actually passed. A directory may pause precisely
-        // because it is writing the new password, and that is the worst moment for a burst.
+        // because it is writing the new password, and that is the worst moment to send all waiting logins at once.
         self.times.usual().filter(|usual| usual.saturating_mul(last.rounds) > MAX_PLANNED_WAIT)?;
         self.waiting.retain(|waiting| !waiting.waiter.has_given_up());
-        // After a change, a password that is not known-good waits here until the logins with the former password have
-        // ended. A burst would send it together with them, and their failures would add up.
+        // After a password change, a password that is not known-good waits here until the logins with the former
+        // password have ended. Releasing all waiting binds at once would send it together with those logins, and their
+        // failures would add up.
         if self.waiting.iter().any(|waiting| !waiting.slots.is_for_good_password) {
             return None;
         }

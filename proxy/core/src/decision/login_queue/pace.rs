@@ -35,7 +35,8 @@ impl LoginTimes {
     /// Returns the time within which the fastest fifth of the logins was answered.
     ///
     /// On a busy machine, half of the logins may wait for the processor although the directory is near. If the median
-    /// were used, fifty clients would then be sent in bursts, and a change of their password would lock the account.
+    /// were used, fifty clients would then be sent all at once, beyond the concurrency limit, and a change of their
+    /// password would lock the account.
     pub(super) fn usual(&self) -> Option<Duration> {
         let (mut times, count) = (self.milliseconds, self.noted.min(LOGIN_TIME_SAMPLES));
         times[..count].sort_unstable();

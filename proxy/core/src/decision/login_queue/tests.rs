@@ -40,7 +40,7 @@ fn burst(queue: &mut LoginQueue<Client>, now: ProcessTick) -> usize {
 }
 
 #[test]
-fn binds_get_slots_in_arrival_order_and_each_under_its_own_limit() {
+fn binds_get_login_slots_in_arrival_order_and_each_under_its_own_concurrency_limit() {
     let mut queue = LoginQueue::default();
     assert_eq!(
         [3, 3, 2].map(|count| queue.try_take(good(count))),
@@ -58,7 +58,7 @@ fn binds_get_slots_in_arrival_order_and_each_under_its_own_limit() {
 }
 
 #[test]
-fn a_bind_that_has_given_up_gets_no_slot() {
+fn a_bind_that_has_stopped_waiting_gets_no_login_slot() {
     let (mut queue, gone) = (full_queue(1, 0), Client::default());
     queue.push(gone.clone(), good(1));
     gone.has_left.set(true);
@@ -83,7 +83,7 @@ fn a_success_releases_all_waiting_binds_if_the_last_would_wait_more_than_150_ms(
 }
 
 #[test]
-fn the_logins_of_a_burst_keep_their_slots_until_they_end() {
+fn logins_released_beyond_the_concurrency_limit_occupy_login_slots_until_they_end() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     assert!(queue.has_waiting());
@@ -95,14 +95,14 @@ fn the_logins_of_a_burst_keep_their_slots_until_they_end() {
 }
 
 #[test]
-fn a_success_allows_a_burst_only_for_50_ms() {
+fn a_success_lets_logins_exceed_the_concurrency_limit_only_for_50_ms() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     assert_eq!([51, 50].map(|later| burst(&mut queue, ProcessTick(NOW.0 + later))), [0, 17]);
 }
 
 #[test]
-fn neither_a_directory_pause_nor_a_burst_changes_the_usual_login_time() {
+fn neither_a_directory_pause_nor_logins_released_together_change_the_usual_login_time() {
     let mut queue = full_queue(3, 47);
     (0..15).for_each(|_| queue.note_success(success_after(3)));
     (0..3).for_each(|_| queue.note_success(success_after(2_000)));
@@ -111,7 +111,7 @@ fn neither_a_directory_pause_nor_a_burst_changes_the_usual_login_time() {
 }
 
 #[test]
-fn after_a_rejection_only_a_login_sent_later_can_start_a_burst() {
+fn after_a_rejection_only_the_success_of_a_later_login_can_release_all_waiting_logins() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     queue.note_refusal(ProcessTick(NOW.0 - 100));
@@ -124,7 +124,7 @@ fn after_a_rejection_only_a_login_sent_later_can_start_a_burst() {
 }
 
 #[test]
-fn no_burst_starts_while_a_password_that_is_not_known_good_is_waiting() {
+fn waiting_logins_are_not_released_together_while_one_has_a_password_that_is_not_known_good() {
     let mut queue = full_queue(3, 10);
     queue.push(Client::default(), Slots { is_for_good_password: false, ..good(1) });
     queue.push(Client::default(), good(3));
@@ -133,7 +133,7 @@ fn no_burst_starts_while_a_password_that_is_not_known_good_is_waiting() {
 }
 
 #[test]
-fn a_queue_is_kept_while_a_login_is_in_flight_or_counts_towards_the_rate() {
+fn a_login_queue_is_kept_while_a_login_is_in_flight_or_counts_towards_the_login_rate() {
     let (mut queue, later) = (full_queue(1, 0), NOW.after(Duration::from_secs(2)));
     assert!(!queue.is_idle(later));
     queue.give_back();

@@ -15,7 +15,7 @@ fn device(site: &mut Site, password: &str, times: u32) {
 }
 
 #[test]
-fn guesses_from_one_source_never_use_the_last_attempt_at_any_threshold() {
+fn guesses_from_one_source_never_use_the_failure_budgets_last_attempt_at_any_threshold() {
     let thresholds = [1, 2, 3, 4, 5, 10];
     let sent =
         thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(ATTACKER));
@@ -24,7 +24,7 @@ fn guesses_from_one_source_never_use_the_last_attempt_at_any_threshold() {
 }
 
 #[test]
-fn the_last_attempt_goes_to_another_source_or_to_a_repeated_password() {
+fn the_failure_budgets_last_attempt_goes_to_a_source_that_is_not_guessing_or_a_repeated_password() {
     for threshold in [3, 5] {
         let mut site = Site::soft(OpenLdap, threshold);
         site.guesses(ATTACKER);
@@ -140,7 +140,7 @@ fn throttling_ends_when_a_lockout_would_have_ended() {
 }
 
 #[test]
-fn with_permanent_lockouts_only_the_reserved_attempt_is_released_over_time() {
+fn with_permanent_lockouts_waiting_lets_a_guessing_source_take_the_last_attempt_but_no_more() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = None);
     site.guesses(ATTACKER);
@@ -158,7 +158,7 @@ fn a_short_lockout_duration_shortens_how_long_a_source_counts_as_guessing() {
 }
 
 #[test]
-fn throttling_is_timed_from_the_last_dated_failure_or_else_from_its_own_start() {
+fn the_throttling_period_starts_at_the_last_failure_with_a_known_time_or_else_when_throttling_began() {
     for (is_ours, is_dated, left) in [(true, false, 100.0), (false, true, 100.0), (false, false, 600.0)] {
         let mut site = Site::soft(DirectoryServer389, 5);
         assert!(!is_ours || site.sends(ATTACKER, "one"));
@@ -197,7 +197,7 @@ fn passwords_are_not_throttled_during_a_lockout_or_for_one_failure_after_it() {
 }
 
 #[test]
-fn with_a_hidden_failure_count_only_a_flush_after_the_last_failure_may_risk_a_lockout() {
+fn with_an_unreadable_failure_count_only_a_flush_after_the_last_failure_allows_a_bind_that_may_lock() {
     let mut site = Site::soft(OpenLdap, 2);
     site.state.failures = None;
     site.sends(USER, "right");
@@ -210,7 +210,7 @@ fn with_a_hidden_failure_count_only_a_flush_after_the_last_failure_may_risk_a_lo
 }
 
 #[test]
-fn a_password_sent_as_often_as_the_threshold_is_stale_after_a_change() {
+fn a_password_sent_as_often_as_the_lockout_threshold_is_treated_as_stale_after_a_password_change() {
     // If no failures bypassed the proxy, the password fails and is then rejected from the cache; with three such
     // failures, it is throttled.
     for (elsewhere, times, is_sent) in [(0, 4, true), (0, 5, false), (3, 4, true), (3, 5, false)] {
@@ -350,7 +350,7 @@ fn a_throttled_password_that_later_failed_is_stale_once_its_failure_expires() {
 }
 
 #[test]
-fn a_change_revealed_only_by_the_known_good_password_failing_also_grants_an_attempt() {
+fn a_password_change_noticed_only_because_the_known_good_password_fails_grants_an_extra_attempt() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(USER, "right");
     site.right = "new";
@@ -361,12 +361,13 @@ fn a_change_revealed_only_by_the_known_good_password_failing_also_grants_an_atte
 }
 
 #[test]
-fn setting_a_password_through_the_proxy_ends_known_good_status_without_a_visible_change() {
+fn after_a_password_is_set_through_the_proxy_the_old_one_is_not_known_good_though_no_read_shows_it() {
     for (is_set, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.sends(USER, "right");
         site.wait(1.0);
-        // An unlock and a rename also clear the cached failures.
+        // `password_changed` stands for an unlock or a rename, which clears the cached failures without setting a
+        // password.
         let _ =
             if is_set { site.cache.password_set(b"a", site.now) } else { site.cache.password_changed(b"a", site.now) };
         site.wait(1.0);
@@ -390,7 +391,7 @@ fn a_known_good_password_superseded_by_another_is_not_sent_if_it_could_lock_the_
 }
 
 #[test]
-fn a_name_without_an_account_gets_an_attempt_from_a_flush_but_not_from_other_purges() {
+fn a_name_without_an_account_gets_an_extra_attempt_from_a_flush_but_not_from_other_cache_clearing() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     site.sends(USER, "right");
     site.wait(1.0);
@@ -407,7 +408,7 @@ fn a_name_without_an_account_gets_an_attempt_from_a_flush_but_not_from_other_pur
 }
 
 #[test]
-fn a_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarted() {
+fn an_entry_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarted() {
     for (began_after, is_sent) in [(0, false), (1, true)] {
         let mut site = Site::soft(DirectoryServer389, 3);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
@@ -421,7 +422,7 @@ fn a_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarte
 }
 
 #[test]
-fn the_forecast_predicts_when_a_write_causes_the_last_accepted_password_to_be_throttled() {
+fn explain_predicts_when_an_entry_write_causes_the_last_accepted_password_to_be_throttled() {
     for (threshold, guesses, is_written, is_held) in
         [(2, 1, true, true), (2, 1, false, false), (3, 1, true, false), (1, 0, true, false)]
     {

@@ -14,13 +14,14 @@ fn after_login(threshold: u32, members: u32) -> Site {
     site
 }
 
-/// Returns whether the last bind was reported as one of too many logins before it was sent, and after its answer.
+/// Returns whether the last bind was reported as one of too many concurrent logins before it was sent, and after its
+/// answer.
 fn reports(site: &Site) -> [bool; 2] {
     [site.last.unprotected, site.last.outcome.unwrap().unprotected].map(|reason| reason == Some(TooManyLogins))
 }
 
 #[test]
-fn a_burst_is_reported_once_and_only_if_it_fails_or_the_account_is_busy() {
+fn logins_beyond_the_concurrency_limit_are_reported_once_and_only_if_they_fail_or_the_account_is_busy() {
     for (slot_result, rate, is_changed, reported) in [
         (Together, Quiet, false, [false, false]),
         (Together, Quiet, true, [false, true]),
@@ -61,7 +62,7 @@ fn the_policy_of_a_busy_account_is_read_although_its_logins_never_overlap() {
 }
 
 #[test]
-fn a_password_that_is_not_known_good_is_never_sent_in_a_burst() {
+fn a_password_that_is_not_known_good_is_never_sent_beyond_the_concurrency_limit() {
     let mut site = after_login(5, 1);
     site.bind("a", "right");
     assert!(site.last.slots.unwrap().is_for_good_password);
@@ -73,7 +74,7 @@ fn a_password_that_is_not_known_good_is_never_sent_in_a_burst() {
 }
 
 #[test]
-fn a_password_is_removed_from_its_burst_when_a_read_shows_a_password_change() {
+fn a_login_may_no_longer_exceed_the_concurrency_limit_once_a_read_shows_a_password_change() {
     let mut site = Site { slot_result: Together, ..after_login(5, 1) };
     site.change("new");
     site.wait(61.0);
@@ -81,7 +82,7 @@ fn a_password_is_removed_from_its_burst_when_a_read_shows_a_password_change() {
 }
 
 #[test]
-fn each_login_reports_the_login_queue_of_its_account_if_soft_lockout_is_enabled() {
+fn with_soft_lockout_each_login_names_the_login_queue_to_notify_of_its_success() {
     let mut site = after_login(5, 1);
     let account = Some(RecordKey::Account(site.state.account));
     assert_eq!(site.last.login_queue_key, account, "the first one has no slot");

@@ -31,7 +31,7 @@ fn modifying_the_entry_clears_the_failure_of_a_disabled_account_under_any_name()
 }
 
 #[test]
-fn retries_caused_by_repeated_edits_of_the_entry_do_not_use_the_reserve() {
+fn retries_caused_by_repeated_edits_of_the_entry_leave_the_reserved_attempts_before_a_lockout_unused() {
     for site in [Site::reading, Site::soft] {
         let mut site = site(OpenLdap, 5);
         assert!(site.sends(1, "old"));
@@ -67,14 +67,14 @@ fn a_password_that_never_succeeded_gets_one_retry_after_its_ttl() {
 }
 
 #[test]
-fn no_retry_is_made_near_the_threshold_after_a_login_or_where_outages_are_recognizable() {
+fn a_failed_password_is_not_retried_near_the_threshold_after_a_login_or_in_active_directory() {
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| site.fail_elsewhere(2)), [false; 4]);
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| assert!(site.sends(1, "right"))), [false; 4]);
     assert_eq!(retries(Site::reading(ActiveDirectory, 5), |_| {}), [false; 4]);
 }
 
 #[test]
-fn no_retry_is_made_if_the_threshold_is_unknown() {
+fn a_failed_password_is_not_retried_if_the_lockout_threshold_is_unknown() {
     let mut site = Site::reading(OpenLdap, 5);
     site.state.policy = crate::account::AccountPolicy::Unknown;
     assert!(site.sends(1, "old"));

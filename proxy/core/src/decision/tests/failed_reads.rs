@@ -10,7 +10,7 @@ use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
 use crate::store::FlushScope;
 
-/// The user's first login had no read, and `checkSeconds` have passed since.
+/// Returns a site at which the user's first login had no account read, and `checkSeconds` have passed since.
 fn after_unread_login() -> Site {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(1, "right"));
@@ -18,7 +18,7 @@ fn after_unread_login() -> Site {
     site
 }
 
-/// The user's only login came before `directory` was set.
+/// Returns a site at which the user's only login came before account state tracking (`directory`) was enabled.
 fn after_login_with_cache_alone() -> Site {
     let mut site = Site::soft(OpenLdap, 5);
     let protection = std::mem::take(&mut site.protection);
@@ -40,7 +40,7 @@ fn end_first_read(site: &mut Site, binds: &mut [Bind], read: Option<Read>) {
     }
 }
 
-/// Begins 40 guesses at once, and then ends their read.
+/// Begins 40 guesses at once, and then ends the account read that they wait for.
 fn crowd_after_reads(site: &mut Site) -> Vec<Bind> {
     let mut guesses = crowd(site, 40);
     end_first_read(site, &mut guesses, Some(site.read()));
@@ -99,7 +99,7 @@ fn a_bind_arriving_just_after_the_read_queues_behind_the_binds_that_waited_for_i
 }
 
 #[test]
-fn after_a_read_timeout_excess_guesses_precede_the_known_good_password_and_are_reported() {
+fn after_a_read_timeout_guesses_that_overflow_the_queue_are_reported_and_sent_before_the_good_password() {
     for prepare in [after_unread_login, after_login_with_cache_alone] {
         let site = &mut Site { found: Some(Found::Late), ..prepare() };
         let mut binds = crowd(site, 40);
@@ -154,7 +154,7 @@ fn logins_retry_a_failed_read_once_per_check_seconds_until_it_succeeds() {
 }
 
 #[test]
-fn a_password_reset_through_the_proxy_grants_an_attempt_as_the_forecast_predicts() {
+fn a_password_reset_through_the_proxy_grants_an_extra_attempt_as_explain_predicts() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert!(site.sends(1, "forgotten") && site.sends(1, "forgotten too"));
     site.change("new");
@@ -166,7 +166,7 @@ fn a_password_reset_through_the_proxy_grants_an_attempt_as_the_forecast_predicts
 }
 
 #[test]
-fn flushing_all_names_grants_no_attempt() {
+fn flushing_all_names_grants_no_extra_attempt_beyond_the_failure_budget() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.scattered_guesses(), 3);
     let _ = site.cache.flush(FlushScope::All, site.now);
@@ -175,7 +175,7 @@ fn flushing_all_names_grants_no_attempt() {
 }
 
 #[test]
-fn a_write_grants_no_attempt_whose_failure_would_lock_the_account() {
+fn a_write_to_the_account_grants_no_attempt_whose_failure_would_lock_it() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     for source in 1..10 {
         site.wait(1.0);
@@ -187,7 +187,7 @@ fn a_write_grants_no_attempt_whose_failure_would_lock_the_account() {
     assert_eq!(site.state.failures, Some(4));
 }
 
-/// A password has failed while the reads were too slow.
+/// Returns the site after this password has failed while account reads were too slow.
 fn after_slow_failure(site: Site, password: &str) -> Site {
     let mut site = Site { found: Some(Found::Late), ..site };
     assert!(site.sends(1, password));

@@ -41,7 +41,7 @@ fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
 }
 
 #[test]
-fn the_forecast_for_a_routine_login_ignores_what_only_a_read_would_show() {
+fn the_prediction_for_the_last_good_password_ignores_what_only_an_account_read_would_show() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(ATTACKER, "old");
     site.sends(USER, "right");
@@ -61,13 +61,14 @@ fn the_forecast_for_a_routine_login_ignores_what_only_a_read_would_show() {
 }
 
 #[test]
-fn a_login_after_the_same_password_was_set_again_makes_it_probably_good() {
+fn a_login_after_the_password_was_reset_to_the_same_value_classes_it_as_probably_good() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(USER, "right");
     site.change_just_now("right");
     site.wait(9.98);
     site.sends(USER, "typing error");
-    // The change is 10 s old, and a login within its first two seconds is inconclusive.
+    // The password change is 10 s old. A login within two seconds of the change does not show which password is
+    // current.
     let class = |ago| site.forecast_after_login(Some(Duration::from_millis(ago))).known[0].outlook.class;
     assert_eq!([7_999, 8_000, 8_001].map(class), [ProbablyGood, Stale, Stale]);
 }
@@ -98,7 +99,7 @@ fn a_password_is_known_bad_until_its_failure_expires_and_then_stale() {
 }
 
 #[test]
-fn known_bad_and_stale_passwords_may_be_correct_only_while_none_is_known_good() {
+fn explain_lists_rejected_passwords_as_possibly_correct_only_while_no_password_is_known_good() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!(site.guesses(ATTACKER), 2);
     assert_eq!(site.forecast().refused_candidates().count(), 2);

@@ -84,7 +84,7 @@ fn the_failure_count_is_considered_reset_only_if_all_its_earlier_failures_are_go
 }
 
 #[test]
-fn guesses_count_only_within_the_window() {
+fn guesses_count_only_within_the_observation_window() {
     for (pause, is_over) in [(90.0, false), (110.0, true)] {
         let mut site = strict();
         site.set_policy(|policy| policy.window = Some(Duration::from_secs(100)));

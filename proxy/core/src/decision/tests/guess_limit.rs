@@ -84,7 +84,7 @@ fn only_the_first_rejection_reports_the_block_and_explain_shows_the_same_block()
 }
 
 #[test]
-fn a_blocked_source_causes_one_read_per_check_seconds_and_nothing_is_recorded() {
+fn a_blocked_source_causes_one_account_read_per_check_interval_and_its_binds_are_not_recorded() {
     let mut site = Site { refuses_sprays: Some(false), ..blocked_at_mail() };
     site.wait(2.0);
     let before = site.record();
@@ -97,7 +97,7 @@ fn a_blocked_source_causes_one_read_per_check_seconds_and_nothing_is_recorded() 
 }
 
 #[test]
-fn a_block_ends_with_a_flush_a_change_the_lockout_duration_or_removal_of_the_guess_limit() {
+fn a_block_ends_with_a_flush_a_password_change_the_lockout_duration_or_removal_of_the_guess_limit() {
     let ends: [fn(&mut Site); 5] = [
         Site::flush,
         |site| site.wait(600.0),
@@ -134,7 +134,7 @@ fn with_permanent_lockouts_a_block_lasts_one_day() {
 }
 
 #[test]
-fn a_replica_that_lacks_the_last_change_does_not_end_a_block() {
+fn a_replica_that_lacks_the_last_password_change_does_not_unblock_a_source() {
     let mut site = Site::with_good_password(OpenLdap);
     let behind = site.state.clone();
     site.change("new");
@@ -146,7 +146,7 @@ fn a_replica_that_lacks_the_last_change_does_not_end_a_block() {
 }
 
 #[test]
-fn a_change_resets_the_guess_limit_only_once_even_if_reads_switch_to_a_lagging_replica() {
+fn a_password_change_resets_the_guess_limit_only_once_even_if_reads_switch_to_a_lagging_replica() {
     for first_change in [PasswordChange::Never, Site::soft(OpenLdap, 5).state.changed] {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.changed = first_change;
@@ -165,7 +165,7 @@ fn a_change_resets_the_guess_limit_only_once_even_if_reads_switch_to_a_lagging_r
 }
 
 #[test]
-fn a_change_ends_only_the_first_prevented_lockout_that_begins_at_a_lagging_replica() {
+fn an_attacker_is_still_blocked_if_reads_alternate_with_a_replica_that_lacks_a_password_change() {
     let mut site = Site::soft(OpenLdap, 5);
     site.allow(8);
     site.fail_elsewhere(4);
@@ -201,7 +201,7 @@ fn a_block_applies_to_a_name_that_the_members_have_not_seen_before() {
 }
 
 #[test]
-fn a_block_applies_to_a_logged_in_name_whose_account_link_was_lost_in_a_key_rotation() {
+fn a_source_stays_blocked_for_a_name_whose_link_to_its_account_was_lost_in_a_key_rotation() {
     let mut site = Site::with_good_password(OpenLdap);
     let [old, new] = [3, 4].map(|byte| HashKey::from_bytes([byte; 32]));
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
@@ -267,7 +267,7 @@ fn an_exempt_account_has_no_login_queue_and_its_new_password_is_sent_at_any_fail
 }
 
 #[test]
-fn a_name_that_has_logged_in_keeps_its_budget_although_unresolved_names_are_refused() {
+fn a_name_that_has_logged_in_keeps_its_failure_budget_although_names_without_an_account_are_rejected() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(MAIL, "right"));
     site.protection.soft_lockout.as_mut().unwrap().unresolved_names = UnresolvedNames::Refuse;

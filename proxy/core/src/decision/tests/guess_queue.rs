@@ -20,7 +20,7 @@ fn counted(site: &Site) -> u32 {
     site.record().guess_counts().map(|(_, count)| count.guesses).sum()
 }
 
-/// One more guess begins a prevented lockout, which blocks all sources.
+/// Returns a site at which one more guess makes the guess limit block all sources.
 fn one_short_of_a_block() -> Site {
     let mut site = Site::with_good_password(OpenLdap);
     site.allow(0);
@@ -32,7 +32,7 @@ fn one_short_of_a_block() -> Site {
 }
 
 #[test]
-fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_by_their_block() {
+fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_if_they_get_its_source_blocked() {
     for name in ["a", "unseen"] {
         let site = &mut one_short_of_a_block();
         let [first, second] = ["one", "two"].map(|guess| Bind::begin(site, "a", guess));
@@ -68,7 +68,7 @@ fn binds_under_an_unseen_name_queue_in_the_order_of_their_reads_regardless_of_pa
 }
 
 #[test]
-fn a_bind_that_waits_too_long_gets_an_error_and_is_not_counted() {
+fn a_bind_that_waits_too_long_gets_an_error_and_is_not_counted_as_a_guess() {
     let site = &mut Site::with_good_password(OpenLdap);
     let [first, _second, mut third] = ["one", "two", "right"].map(|password| Bind::begin(site, "a", password));
     assert!(matches!(third.tell(site, StepResult::Released(None)), Step::Fail(FlowError::TimedOut)));
@@ -112,7 +112,7 @@ fn guesses_do_not_delay_the_logins_of_an_exempt_account() {
 }
 
 #[test]
-fn guesses_count_even_if_the_budget_lock_cannot_be_acquired() {
+fn guesses_count_even_if_the_accounts_mutex_cannot_be_acquired() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
     site.fail_elsewhere(1);
     (0..50).for_each(|_| assert!(site.bind("a", "retried by a service").ends_with("busy")));
@@ -165,7 +165,7 @@ fn binds_from_a_blocked_source_wait_for_the_read_that_may_end_the_block() {
     }
 }
 
-/// Begins the given number of guesses, none of which gets the lock on the account.
+/// Begins the given number of guesses, none of which gets the mutex on the account.
 pub(super) fn crowd(site: &mut Site, guesses: usize) -> Vec<Bind> {
     (0..guesses).map(|number| Bind::begin(site, "a", format!("guess {number}").leak())).collect()
 }
@@ -175,7 +175,7 @@ pub(super) fn is_sent(bind: &Bind) -> bool {
 }
 
 #[test]
-fn if_no_source_can_be_blocked_32_guesses_wait_and_further_ones_are_sent_immediately() {
+fn if_the_guess_limit_cannot_block_sources_32_guesses_wait_and_further_ones_are_sent_immediately() {
     let kinds: [fn(&mut Site); 3] = [
         |site| site.found = Some(Found::Nobody),
         |site| site.found = Some(Found::Unreadable),

@@ -22,7 +22,7 @@ fn lock(site: &mut Site) {
 }
 
 #[test]
-fn every_password_takes_the_same_steps_while_the_directory_checks_no_passwords() {
+fn every_password_takes_the_same_steps_while_the_account_is_locked_or_disabled() {
     let expire: fn(&mut Site) = |site| site.state.status = AccountStatus::Expired;
     for site in [Site::reading, Site::soft] {
         for bar in [lock, expire] {
@@ -99,7 +99,7 @@ fn a_name_without_an_account_is_read_as_often_as_one_with_an_account() {
 }
 
 #[test]
-fn a_successful_login_ends_lockout_handling_if_the_directory_ignores_the_lockout() {
+fn a_successful_login_stops_the_account_being_treated_as_locked_if_the_directory_ignores_the_lockout() {
     let mut site = locked_or_disabled(Site::reading(OpenLdap, 5), lock);
     site.right = "new";
     assert_eq!(["new", "new"].map(|password| site.bind("a", password)), ["budget read send", "send"]);

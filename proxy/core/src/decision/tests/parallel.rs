@@ -40,7 +40,7 @@ fn an_identical_bind_shares_a_rejection_but_is_forwarded_itself_after_a_success(
 }
 
 #[test]
-fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next_waiter() {
+fn a_bind_that_ends_without_an_answer_lets_the_next_identical_bind_ask_the_directory() {
     let ends: [fn(&mut Bind, &mut Site); 3] = [
         |bind, site| bind.flow.abandon(&site.cache, site.now, &mut bind.out),
         |bind, site| assert!(matches!(bind.tell(site, StepResult::Read(None)), Step::Fail(FlowError::NoDirectory))),
@@ -59,7 +59,7 @@ fn a_bind_that_ends_without_an_answer_passes_its_lease_to_the_next_waiter() {
 }
 
 #[test]
-fn a_bind_ends_if_the_coordinator_of_its_name_has_the_verdict_or_is_unreachable() {
+fn a_bind_is_not_forwarded_if_the_coordinator_of_its_name_has_the_answer_or_is_unreachable() {
     let answered = |answer| {
         let site = &mut plain();
         Bind::begin(site, "foreign", "old").tell(site, StepResult::CoordinatorAnswered(answer)).clone()
@@ -94,7 +94,8 @@ fn a_bind_that_waited_through_a_key_rotation_joins_identical_binds_under_the_new
     }
 }
 
-/// Returns two logins with the known-good password that do not wait for each other, neither of which has a slot yet.
+/// Returns two logins with the known-good password that do not wait for each other, neither of which has a login slot
+/// yet.
 fn two_logins(site: &mut Site) -> [Bind; 2] {
     site.bind("a", "right");
     let [first, mut second, mut third] = [(); 3].map(|()| Bind::begin(site, "a", "right"));
@@ -105,7 +106,7 @@ fn two_logins(site: &mut Site) -> [Bind; 2] {
 }
 
 #[test]
-fn a_login_that_waited_for_a_slot_shares_the_rejection_of_the_previous_login() {
+fn a_login_that_waited_for_the_concurrency_limit_shares_the_rejection_of_the_previous_login() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, mut second] = two_logins(site);
     site.change("new");
@@ -158,7 +159,7 @@ fn a_failure_that_is_answered_after_a_flush_is_not_cached_but_makes_its_password
 }
 
 #[test]
-fn the_read_before_an_uncontended_lock_is_reused_only_without_failures_or_a_record() {
+fn the_account_read_before_a_free_mutex_is_reused_only_if_no_failure_or_other_bind_is_known() {
     for (failures, meanwhile, is_sent) in
         [(0, None, true), (1, None, false), (0, Some("guess"), false), (0, Some("right"), false)]
     {
@@ -190,7 +191,7 @@ fn a_known_good_password_failing_under_a_new_name_triggers_a_read_despite_a_read
 }
 
 #[test]
-fn a_change_first_seen_in_the_read_after_a_guess_is_recorded() {
+fn a_password_change_first_seen_in_the_account_read_after_a_guess_is_recorded() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     let guess = Bind::begin(&mut site, "a", "guess").prepare(&mut site);
@@ -284,7 +285,7 @@ fn a_failed_password_is_not_sent_to_a_lagging_replica_unless_it_has_succeeded_si
 }
 
 #[test]
-fn a_failure_overtaken_by_a_change_that_clears_the_count_counts_as_at_most_the_first() {
+fn a_failure_in_flight_during_a_password_change_that_clears_the_count_is_recorded_as_the_first() {
     for (kind, spent) in [(OpenLdap, 1), (FreeIpa, 2)] {
         let site = &mut Site::soft(kind, 5);
         site.bind("a", "first");
@@ -327,7 +328,7 @@ fn constant_writes_to_an_entry_delay_a_new_password_but_do_not_reject_it() {
 }
 
 #[test]
-fn a_bind_waits_for_an_undated_change_even_after_waiting_for_an_earlier_write() {
+fn a_bind_waits_for_a_password_change_time_to_be_written_even_after_waiting_for_an_earlier_write() {
     let site = &mut Site::soft(DirectoryServer389, 3);
     site.state.last_write = Some(site.state.read_at);
     let (mut bind, written) = (Bind::begin(site, "a", "new"), site.read());

@@ -35,7 +35,7 @@ pub(super) struct Site {
     pub(super) protection: Protection,
     pub(super) state: AccountState,
     pub(super) right: &'static str,
-    /// What reads find in place of the account.
+    /// If set, the result that account reads return instead of the account.
     pub(super) found: Option<Found>,
     /// False if the directory's policies have not been read, as just after a start.
     pub(super) is_surveyed: bool,
@@ -50,7 +50,7 @@ pub(super) struct Site {
     pub(super) lock_result: Result<(), FlowError>,
     pub(super) slot_result: SlotResult,
     pub(super) rate: LoginRate,
-    /// `Some` with `spraying`: whether it refuses every password.
+    /// `Some` with `spraying`: whether it rejects every password.
     pub(super) refuses_sprays: Option<bool>,
     pub(super) now: Tick,
     pub(super) last: LastBind,
@@ -74,7 +74,7 @@ pub(super) struct LastBind {
 }
 
 impl Site {
-    /// Returns a site with `directory` but without soft lockout.
+    /// Returns a site with account state tracking (`directory`) but without soft lockout.
     pub(super) fn reading(kind: Kind, threshold: u32) -> Self {
         let mut site = Self {
             cache: BindCache::new(100, fixture::policy()),

@@ -56,7 +56,7 @@ fn a_failure_no_longer_counts_after_a_change_that_clears_the_failure_count() {
 }
 
 #[test]
-fn a_success_clears_a_failure_unless_a_provider_may_still_count_it() {
+fn a_success_clears_a_failure_unless_an_openldap_provider_may_still_count_it() {
     let logged_in = |mut site: Site| (site.sends(1, "right"), site).1;
     let login = |site: &mut Site| assert!(site.sends(1, "right"));
     assert_eq!(after_three(hidden(logged_in(Site::soft(OpenLdap, 5))), 0.0, login), 3);
@@ -90,7 +90,7 @@ fn the_failures_at_two_controllers_add_up() {
 }
 
 #[test]
-fn failures_at_a_controller_without_a_failure_count_also_count_at_other_controllers() {
+fn failures_at_a_domain_controller_without_a_failure_count_count_at_the_other_controllers() {
     let elsewhere = |site: &mut Site| (site.server, site.state.failures) = (2, Some(0));
     let at = |kind| unshown(hidden(Site::soft(kind, 5)));
     assert_eq!(after_three(at(ActiveDirectory), 9_000.0, |_| {}), 0);
@@ -98,7 +98,7 @@ fn failures_at_a_controller_without_a_failure_count_also_count_at_other_controll
 }
 
 #[test]
-fn a_reset_count_clears_failures_recorded_under_the_configured_name_of_its_controller() {
+fn a_count_reset_clears_failures_recorded_under_the_configured_name_of_the_same_domain_controller() {
     let named = |name: &'static str| move |site: &mut Site| site.state.server = Some(name.into());
     assert_eq!(after_three(Site::soft(ActiveDirectory, 5), 0.0, named("first.corp.example")), 3);
 
@@ -114,14 +114,14 @@ fn a_failure_that_active_directory_did_not_count_uses_no_budget() {
 }
 
 #[test]
-fn a_change_does_not_clear_the_failures_that_immediately_follow_it() {
+fn a_password_change_does_not_clear_the_failures_that_immediately_follow_it() {
     let mut site = hidden(Site::soft(OpenLdap, 5));
     site.change_just_now("new");
     assert_eq!(site.guesses(1), 2);
 }
 
 #[test]
-fn an_old_password_failing_as_a_change_reaches_a_consumer_leaves_the_user_the_last_attempt() {
+fn an_old_password_failing_as_a_password_change_reaches_a_replica_leaves_the_user_the_last_attempt() {
     let mut site = unshown(Site::soft(OpenLdap, 3));
     site.set_before_answer = Some("new");
     assert!(site.sends(1, "right"));

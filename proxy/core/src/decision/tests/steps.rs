@@ -66,7 +66,7 @@ fn an_account_whose_logins_overlap_is_read_once_a_minute() {
 }
 
 #[test]
-fn a_known_good_password_takes_the_budget_lock_if_an_unseen_change_could_cause_a_lockout() {
+fn a_known_good_password_takes_the_accounts_mutex_if_an_unnoticed_change_could_cause_a_lockout() {
     let last = Some(UnprotectedAttempt::LastAttempt);
     let with_budget_lock = "slot/1 glance budget slot/1 glance send";
     for (kind, has_changed_before, failures, steps, unprotected) in [
@@ -91,7 +91,7 @@ fn a_known_good_password_takes_the_budget_lock_if_an_unseen_change_could_cause_a
 }
 
 #[test]
-fn only_a_known_good_password_proceeds_without_the_budget_lock() {
+fn only_a_known_good_password_is_sent_if_the_accounts_mutex_cannot_be_acquired() {
     let mut site = after_login(Site::soft(FreeIpa, 5));
     site.scattered_guesses();
     site.lock_result = Err(FlowError::TimedOut);
@@ -105,7 +105,7 @@ fn only_a_known_good_password_proceeds_without_the_budget_lock() {
 }
 
 #[test]
-fn logins_under_different_names_take_the_lock_on_their_password() {
+fn logins_under_different_names_of_one_account_take_a_mutex_for_their_password() {
     let mut site = after_login(Site::soft(OpenLdap, 5));
     assert_eq!(site.bind("b", "right"), "read password slot/1 glance send");
     site.wait(2.0);
@@ -121,7 +121,7 @@ fn the_coordinator_is_asked_unless_the_password_has_just_succeeded_repeatedly() 
 }
 
 #[test]
-fn after_a_change_other_binds_wait_for_logins_that_may_still_be_in_flight() {
+fn after_a_password_change_other_binds_wait_for_logins_that_may_still_be_in_flight() {
     for (members, steps) in
         [(1, "read budget read slot/1 read send"), (2, "read budget read wait budget read slot/1 read send")]
     {
@@ -146,7 +146,7 @@ fn after_a_change_other_binds_wait_for_logins_that_may_still_be_in_flight() {
 }
 
 #[test]
-fn with_soft_lockout_no_password_is_sent_in_the_same_second_as_a_change() {
+fn with_soft_lockout_no_password_is_sent_in_the_same_second_as_a_password_change() {
     for (site, seconds, waited) in [
         (Site::soft(OpenLdap, 5), 0.0, 1_000),
         (Site::soft(FreeIpa, 5), 1.49, 500),
@@ -226,7 +226,7 @@ fn an_account_that_could_not_be_read_is_not_assumed_to_be_safe() {
 }
 
 #[test]
-fn names_without_an_account_can_be_refused() {
+fn names_without_an_account_can_be_rejected() {
     let mut site = Site::soft(OpenLdap, 5);
     site.protection.soft_lockout =
         Some(SoftLockout { unresolved_names: UnresolvedNames::Refuse, ..SoftLockout::default() });
@@ -270,7 +270,7 @@ fn a_sprayed_password_is_forwarded_only_after_a_flush_or_once_the_account_has_lo
 }
 
 #[test]
-fn neither_a_rename_nor_a_third_password_is_mistaken_for_a_flush() {
+fn neither_a_rename_nor_two_password_changes_in_a_row_are_mistaken_for_a_flush() {
     let renamed: fn(&mut Site) = |site| {
         (site.found, site.right) = (Some(Found::Nobody), "nothing");
         site.bind("a", "right");
@@ -295,7 +295,7 @@ fn neither_a_rename_nor_a_third_password_is_mistaken_for_a_flush() {
 }
 
 #[test]
-fn spray_evidence_requires_a_never_accepted_password_and_an_account_that_is_not_locked() {
+fn a_failure_counts_as_spraying_only_for_a_never_accepted_password_and_an_account_that_is_not_locked() {
     let mut site = after_login(Site { refuses_sprays: Some(false), ..Site::soft(OpenLdap, 5) });
     let guess = Some(SprayEvidence::Guess(Some(site.state.account)));
     let evidence = |site: &mut Site, password| (site.sends(1, password), site.last.spray_evidence);
@@ -322,27 +322,27 @@ fn a_failure_timestamp_is_used_as_a_sample_of_the_directorys_clock() {
 }
 
 #[test]
-fn shadow_mode_refuses_no_sprayed_password() {
+fn shadow_mode_rejects_no_sprayed_password() {
     let mut site = Site { refuses_sprays: Some(true), ..Site::soft(OpenLdap, 5) };
     site.protection.is_shadow = true;
     assert!(site.sends(1, "sprayed"));
 }
 
 #[test]
-fn without_any_policy_a_password_is_sent_and_reported_as_unprotected() {
+fn without_any_lockout_policy_a_password_is_sent_and_reported_as_unprotected() {
     let mut site = Site::soft(OpenLdap, 5);
     site.state.policy = AccountPolicy::Unknown;
     assert_eq!((site.guesses(1), site.last.unprotected), (10, Some(UnprotectedAttempt::UnknownPolicy)));
 }
 
 #[test]
-fn a_known_good_password_needs_no_budget_lock_while_the_failure_count_is_zero() {
+fn a_known_good_password_needs_no_mutex_on_the_account_while_the_failure_count_is_zero() {
     let mut site = after_login(Site::soft(FreeIpa, 2));
     assert_eq!(site.bind("b", "right"), "read password slot/1 glance send");
 }
 
 #[test]
-fn a_name_without_an_account_has_a_known_good_password_and_a_budget_that_a_login_resets() {
+fn a_name_without_an_account_has_a_known_good_password_and_a_failure_budget_that_a_login_resets() {
     let mut site = after_login(Site { found: Some(Found::Nobody), ..Site::reading(OpenLdap, 5) });
     assert_eq!(site.bind("a", "right"), "send");
     site.protection.soft_lockout = Some(SoftLockout::default());
@@ -350,7 +350,7 @@ fn a_name_without_an_account_has_a_known_good_password_and_a_budget_that_a_login
 }
 
 #[test]
-fn a_login_is_recorded_only_if_it_adds_information_to_the_record() {
+fn a_login_is_recorded_only_if_it_adds_information_to_the_accounts_history() {
     let is_recorded = |site: &mut Site, name| {
         site.bind(name, "right");
         site.last.effects.iter().any(|effect| matches!(effect, StoreEffect::Recorded(_)))
@@ -379,7 +379,7 @@ fn the_names_that_were_read_can_be_looked_up_by_their_account() {
 }
 
 #[test]
-fn a_failure_count_that_is_low_only_by_an_unconfirmed_clock_is_not_assumed_to_be_safe() {
+fn a_bind_is_reported_as_unprotected_if_failures_seem_expired_only_by_an_unverified_directory_clock() {
     for (failures, doubtful, is_safe) in [(1, 2, true), (1, 3, false), (4, 0, true)] {
         let mut site = Site { counts: false, ..Site::soft(OpenLdap, 5) };
         (site.state.failures, site.state.doubtful_failures, site.state.lock) = (Some(failures), doubtful, Lock::Over);
@@ -399,7 +399,7 @@ fn a_names_last_password_is_no_longer_known_good_after_two_newer_passwords() {
 }
 
 #[test]
-fn a_password_stays_known_good_if_the_record_has_it_under_a_removed_hashing_key() {
+fn a_password_stays_known_good_if_the_accounts_history_has_it_under_a_removed_hashing_key() {
     let mut site = after_login(Site::soft(OpenLdap, 5));
     let [old, new] = [3, 4].map(|byte| HashKey::from_bytes([byte; 32]));
     site.cache.set_policy(StorePolicy { keys: Keys::new(&new, Some(&old), true), ..fixture::policy() });
@@ -409,7 +409,7 @@ fn a_password_stays_known_good_if_the_record_has_it_under_a_removed_hashing_key(
 }
 
 #[test]
-fn a_failure_that_waited_for_a_change_to_settle_is_cached_until_the_next_change() {
+fn a_bind_that_fails_after_pausing_for_a_recent_password_change_is_cached_until_the_next_change() {
     let mut site = Site::soft(OpenLdap, 5);
     site.change_just_now("new");
     assert!(site.bind("a", "guess").contains("wait"));

@@ -28,7 +28,7 @@ fn failures_that_bypass_the_proxy_leave_an_attempt_for_a_repeated_password() {
 }
 
 #[test]
-fn repeated_guesses_use_the_reserve_only_until_the_proxy_has_forwarded_a_full_budget() {
+fn repeated_guesses_may_exceed_the_failure_budget_only_until_the_proxy_itself_has_forwarded_that_many() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 7;
     site.fail_elsewhere(3);
@@ -47,7 +47,7 @@ fn failures_before_a_failure_count_reset_no_longer_count_as_forwarded_by_the_pro
 }
 
 #[test]
-fn after_a_change_an_old_password_and_one_typo_do_not_cost_the_user_a_second_try() {
+fn after_a_password_change_an_old_password_and_one_typo_do_not_force_the_user_to_try_twice() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(USER, "right");
     site.change("new");
@@ -79,7 +79,7 @@ fn a_flush_lets_a_stale_correct_password_through_but_the_lockout_duration_does_n
 }
 
 #[test]
-fn a_stale_passwords_flush_attempt_is_lost_to_time_a_change_or_an_unknown_password() {
+fn a_flush_stops_admitting_a_stale_password_after_ten_minutes_a_change_or_a_repeated_unknown_password() {
     type Happening = fn(&mut Site);
     let happenings: [(Happening, bool); 4] = [
         (|site| site.wait(599.889), true),
@@ -132,7 +132,7 @@ fn a_flush_grants_a_stale_password_no_attempt_whose_failure_would_lock_the_accou
 }
 
 #[test]
-fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_and_change() {
+fn a_flush_lets_a_stale_password_through_only_if_it_is_later_than_the_last_failure_and_password_change() {
     let flush_now = |site: &mut Site| drop(site.cache.flush(FlushScope::Name(b"a"), site.now));
     for (after_failure, is_sent) in [(0.0, false), (0.001, true)] {
         let mut site = set_again();
@@ -147,7 +147,8 @@ fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_an
         flush_now(&mut site);
         assert_eq!(site.sends(USER, "right"), is_sent, "{after_change}");
     }
-    // Another member has found a change that no attribute shows, just before this one refused the password or at that moment.
+    // Another member has found a password change that no attribute shows, just before this member rejected the password
+    // or at that moment.
     for (is_same_moment, is_sent) in [(true, false), (false, true)] {
         let mut site = set_again();
         let before = site.now.next();
@@ -164,7 +165,7 @@ fn a_flush_frees_a_stale_password_only_if_it_clearly_follows_the_last_failure_an
 }
 
 #[test]
-fn a_password_throttled_before_the_last_login_does_not_reserve_the_attempt_of_a_flush() {
+fn a_password_throttled_before_the_last_login_has_no_claim_on_the_extra_attempt_that_a_flush_grants() {
     for (is_after_login, is_sent) in [(false, true), (true, false)] {
         let mut site = set_again();
         let login = site.record().last_success().unwrap();
@@ -179,7 +180,7 @@ fn a_password_throttled_before_the_last_login_does_not_reserve_the_attempt_of_a_
 }
 
 #[test]
-fn after_a_change_the_old_password_is_sent_only_if_budget_and_the_extra_attempt_remain() {
+fn after_a_change_the_old_password_is_sent_only_if_the_failure_budget_and_the_extra_attempt_are_unspent() {
     for (failures, is_sent) in [(5, true), (6, false)] {
         let mut site = Site::soft(OpenLdap, 10);
         site.protection.soft_lockout.as_mut().unwrap().reserve = 4;
@@ -198,7 +199,8 @@ fn after_a_change_the_old_password_is_sent_only_if_budget_and_the_extra_attempt_
     assert!(!site.sends(USER, "right"));
 }
 
-/// Returns a site whose budget is spent, and at which this password was then throttled the given number of times.
+/// Returns a site whose failure budget is spent, and at which this password was then throttled the given number of
+/// times.
 fn throttled(password: &str, times: u32) -> Site {
     let mut site = Site::soft(FreeIpa, 5);
     site.scattered_guesses();
@@ -221,7 +223,7 @@ fn a_password_often_throttled_before_a_change_is_not_a_guess_and_stays_stale_if_
 }
 
 #[test]
-fn an_attempt_before_a_change_does_not_make_the_next_attempt_a_repetition() {
+fn a_password_tried_before_a_password_change_does_not_count_as_retyped_when_sent_after_it() {
     let mut site = throttled("new", 1);
     assert!(!site.sends(USER, "guess"));
     site.change("new");
@@ -270,7 +272,7 @@ fn guesses_at_a_locked_account_are_throttled_only_while_it_cannot_be_read() {
 }
 
 #[test]
-fn a_single_password_begins_no_prevented_lockout_if_the_failures_outlasted_a_lockout() {
+fn a_single_password_gets_no_source_blocked_if_the_failure_count_outlasted_a_lockout() {
     let mut site = Site::soft(ActiveDirectory, 5);
     site.allow(0);
     site.fail_elsewhere(5);

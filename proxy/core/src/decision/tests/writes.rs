@@ -40,7 +40,7 @@ fn restore(site: &mut Site, earlier: &BindCache<()>) {
 }
 
 #[test]
-fn a_write_before_each_guess_gives_no_more_guesses() {
+fn a_write_to_the_account_before_each_guess_gives_an_attacker_no_more_guesses() {
     for write in WRITES {
         let mut site = Site::with_good_password(OpenLdap);
         let mut guess = || {
@@ -55,7 +55,7 @@ fn a_write_before_each_guess_gives_no_more_guesses() {
 }
 
 #[test]
-fn with_a_hidden_failure_count_only_a_flush_grants_an_attempt_that_may_lock_the_account() {
+fn with_an_unreadable_failure_count_only_a_flush_grants_an_attempt_that_may_lock_the_account() {
     for write in WRITES {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.failures = None;
@@ -72,7 +72,7 @@ fn with_a_hidden_failure_count_only_a_flush_grants_an_attempt_that_may_lock_the_
 }
 
 #[test]
-fn for_a_name_without_an_account_a_write_grants_an_attempt_but_only_a_flush_a_risky_one() {
+fn for_a_name_without_an_account_a_write_grants_an_attempt_but_only_a_flush_one_that_may_lock_it() {
     for (write, found) in WRITES.into_iter().zip([Found::Nobody, Found::Unreadable]) {
         let mut site = without_account(found);
         assert_eq!(site.scattered_guesses(), 3);
@@ -98,7 +98,7 @@ fn writes_do_not_extend_the_throttling_of_guesses_at_a_name_without_an_account()
 }
 
 #[test]
-fn a_write_clears_a_cached_failure_under_every_name_but_it_still_counts_in_the_budget() {
+fn a_write_clears_a_cached_failure_under_every_name_but_the_failure_still_uses_the_failure_budget() {
     for write in WRITES {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.failures = None;
@@ -111,7 +111,7 @@ fn a_write_clears_a_cached_failure_under_every_name_but_it_still_counts_in_the_b
 }
 
 #[test]
-fn a_failure_stays_cleared_after_the_names_record_of_the_write_has_expired() {
+fn a_failure_cleared_by_an_unlock_stays_cleared_after_the_cache_has_forgotten_the_unlock() {
     let mut site = Site::reading(OpenLdap, 5);
     let minute = Duration::from_secs(60);
     site.cache.set_policy(StorePolicy { ttl: minute, max_ttl: minute, ..fixture::policy() });
@@ -134,7 +134,7 @@ fn a_write_clears_an_earlier_failure_that_reaches_the_member_later() {
 }
 
 #[test]
-fn a_restored_block_is_ended_by_a_flush_at_the_new_member_but_not_by_a_write() {
+fn a_source_block_restored_from_a_state_file_is_ended_by_a_flush_but_not_by_a_write_to_the_account() {
     for is_flush in [false, true] {
         let mut site = Site::with_good_password(OpenLdap);
         assert_eq!(site.guesses_until_blocked(MAIL), 26);

@@ -34,7 +34,7 @@ fn with(edit: fn(&mut Site)) -> impl Fn() -> Site {
 }
 
 #[test]
-fn a_counted_failure_is_cached_for_a_day_after_its_single_retry() {
+fn a_failure_that_the_directory_counted_is_cached_for_a_day_after_its_single_retry() {
     let retried = with(|site| {
         assert!(site.sends(1, "old"));
         site.wait(TTL);
@@ -152,7 +152,7 @@ fn the_former_password_stays_known_bad_if_a_later_count_included_its_now_expired
 }
 
 #[test]
-fn an_unseen_change_clears_earlier_failures_and_limits_later_ones_to_their_ttl() {
+fn a_password_change_that_no_attribute_shows_clears_earlier_failures_and_limits_later_ones_to_their_ttl() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.sends(1, "right") && site.sends(1, "early"));
     site.right = "early";
@@ -177,10 +177,10 @@ fn after_two_changes_in_one_second_a_former_password_is_known_bad_only_for_its_t
 }
 
 #[test]
-fn a_known_good_password_rejected_by_a_lockout_that_a_reset_just_ended_gets_the_first_ttl() {
+fn a_known_good_password_rejected_just_as_a_reset_ends_a_lockout_is_cached_only_briefly() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.sends(1, "right"));
-    // The read shows an account that is not locked, with a new version and no failure.
+    // The read shows an account that is not locked, with a new password version and no failure.
     site.change("not checked");
     site.counts = false;
     assert!(site.sends(1, "right"));
@@ -192,7 +192,7 @@ fn a_known_good_password_rejected_by_a_lockout_that_a_reset_just_ended_gets_the_
 }
 
 #[test]
-fn a_login_under_one_name_does_not_shorten_check_seconds_under_another() {
+fn a_login_under_one_name_does_not_clear_another_names_cached_failure_before_the_next_account_read() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.bind("b", "early").ends_with("send"));
     site.change_just_now("early");
@@ -229,7 +229,7 @@ fn a_failure_applies_to_all_names_until_a_change_or_a_flush() {
 }
 
 #[test]
-fn a_known_bad_password_causes_one_read_per_check_seconds() {
+fn a_known_bad_password_causes_one_account_read_per_check_interval() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("a", "old");
     let steps = [1.9, 0.1, 1.9].map(|seconds| (site.wait(seconds), site.bind("a", "old")).1);
@@ -240,7 +240,7 @@ fn a_known_bad_password_causes_one_read_per_check_seconds() {
 }
 
 #[test]
-fn a_stale_password_with_no_attempt_left_does_not_cause_a_read_each_time() {
+fn a_throttled_stale_password_does_not_cause_an_account_read_each_time() {
     let mut site = Site::reading(OpenLdap, 5);
     site.change_just_now("new");
     site.bind("a", "old");
@@ -294,7 +294,7 @@ fn writes_to_an_entry_do_not_let_a_slowly_retrying_device_lock_the_account() {
 }
 
 #[test]
-fn a_failure_evicted_from_the_record_by_guesses_is_judged_by_the_cache_of_its_name() {
+fn a_failure_evicted_from_the_accounts_history_by_guesses_is_still_known_from_the_negative_cache() {
     for (is_changed, is_sent) in [(true, true), (false, false)] {
         let mut site = Site::reading(OpenLdap, 30);
         site.sends(1, "old");
@@ -319,7 +319,7 @@ fn a_rejection_that_active_directory_did_not_count_applies_only_to_its_name() {
 }
 
 #[test]
-fn failures_of_deleted_accounts_do_not_make_the_server_suspect() {
+fn failures_of_deleted_accounts_do_not_make_the_proxy_suspect_a_server_outage() {
     let mut site = Site::reading(OpenLdap, 5);
     let names = ["a", "b", "c"];
     names.iter().for_each(|name| _ = site.bind(name, "right"));
@@ -333,7 +333,7 @@ fn failures_of_deleted_accounts_do_not_make_the_server_suspect() {
 }
 
 #[test]
-fn a_refusal_from_the_cache_does_not_prolong_a_ttl() {
+fn a_rejection_from_the_cache_does_not_prolong_a_ttl() {
     let mut site = Site { counts: false, ..Site::reading(OpenLdap, 5) };
     let sent = [0.0, TTL - 100.0, 101.0].map(|seconds| (site.wait(seconds), site.sends(1, "old")).1);
     assert_eq!(sent, [true, false, true]);
@@ -342,7 +342,7 @@ fn a_refusal_from_the_cache_does_not_prolong_a_ttl() {
 }
 
 #[test]
-fn a_change_also_clears_the_failure_at_the_coordinator_of_the_name() {
+fn a_password_change_clears_the_cached_failure_at_the_member_that_coordinates_the_name() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("foreign", "early");
     site.change("early");
@@ -350,7 +350,7 @@ fn a_change_also_clears_the_failure_at_the_coordinator_of_the_name() {
 }
 
 #[test]
-fn a_stale_password_is_sent_as_soon_as_an_attempt_is_available() {
+fn a_stale_password_is_sent_as_soon_as_the_failure_budget_allows_it() {
     let mut site = Site::reading(FreeIpa, 5);
     (0..5).for_each(|_| _ = site.bind("a", "old"));
     site.change("old");
@@ -393,7 +393,7 @@ fn a_success_clears_the_failures_under_other_names_if_its_password_is_among_them
 }
 
 #[test]
-fn a_success_under_the_version_that_rejected_the_password_reveals_unseen_changes() {
+fn the_success_of_a_password_that_failed_earlier_reveals_a_change_that_no_attribute_shows() {
     for (counts, is_shown, is_unseen) in [(true, false, true), (true, true, false), (false, false, false)] {
         let mut site = Site { counts, ..Site::reading(OpenLdap, 5) };
         site.bind("a", "early");
@@ -408,7 +408,7 @@ fn a_success_under_the_version_that_rejected_the_password_reveals_unseen_changes
 }
 
 #[test]
-fn a_known_good_password_that_fails_after_a_flush_does_not_imply_an_unseen_change() {
+fn a_known_good_password_that_fails_after_a_flush_does_not_imply_an_unnoticed_password_change() {
     let mut site = Site::reading(OpenLdap, 5);
     site.bind("a", "right");
     site.flush();

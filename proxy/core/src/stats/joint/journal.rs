@@ -1,4 +1,5 @@
-//! This member's binds of one round. Workers write them here, on the path of every bind.
+//! This member's binds of one *round*, the interval at which members exchange binds to count prevented lockouts.
+//! Workers write them here, on the path of every bind.
 
 use hashbrown::HashTable;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ pub(super) struct Journal([Mutex<JournalShard>; SHARDS]);
 struct JournalShard {
     logins: Vec<(Tick, NameKey)>,
     failures: Vec<(Tick, NameKey, FailedBind)>,
-    /// How many more failures of each name are recorded in this round.
+    /// How many more failures of each name may be recorded before the journal is next collected.
     wanted: HashTable<(NameKey, u32)>,
     has_dropped: bool,
 }
@@ -47,7 +48,8 @@ impl Journal {
         }
     }
 
-    /// Ends the round. Returns its failures, and whether any were dropped for lack of room.
+    /// Empties the journal at the end of a collection interval. Returns its failures, and whether any were dropped for
+    /// lack of room.
     pub(super) fn take(&self, logins: &mut Vec<(Tick, NameKey)>) -> (Vec<(Tick, NameKey, FailedBind)>, bool) {
         let mut failures = Vec::new();
         let mut has_dropped = false;

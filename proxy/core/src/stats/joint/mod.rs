@@ -29,10 +29,10 @@ pub const ROUND: Duration = Duration::from_millis(250);
 /// Only a login that follows a failure is sent to the other members. It is delayed by this time, because the user may
 /// have mistyped at another member a moment before.
 const LOGIN_DELAY: Duration = Duration::from_millis(500);
-/// A bind is counted after this time, when all earlier ones should have arrived.
+/// A bind is counted after this time, when the other members' reports of all earlier binds should have arrived.
 const SETTLE_DELAY: Duration = Duration::from_millis(1_500);
 const MAX_UNSETTLED: usize = 65_536;
-/// This many notices take less than 64 KiB.
+/// This many notices (reports of one bind each) take less than 64 KiB.
 pub const NOTICES_PER_MESSAGE: usize = 512;
 
 /// A bind that is reported to the other members.
@@ -78,7 +78,7 @@ pub struct Series {
     pub last: Tick,
 }
 
-/// A part of one member's table.
+/// A part of one member's table of failures by name, for a member that joins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     pub page: Page,
@@ -143,7 +143,8 @@ impl JointLockouts {
         let mut told = Vec::new();
         let mut last_told = HashMap::new();
         for (at, name) in timeline.logins.extract_if(.., |(at, _)| *at <= due_until) {
-            // A service account that logs in a thousand times a second needs one notice for each failure.
+            // A service account that logs in a thousand times a second needs only one login reported to the other
+            // members after each failure.
             let earlier = last_told.get(&name).copied();
             let mut unsettled = failures.get(&name).into_iter().flatten();
             let follows_unsettled = unsettled.any(|failed| earlier < Some(*failed) && *failed <= at);
@@ -164,7 +165,8 @@ impl JointLockouts {
         }
     }
 
-    /// Counts the binds that have waited long enough. Returns the prevented lockouts that this member has to count.
+    /// Counts the binds that are old enough for all earlier ones to have arrived from other members. Returns the
+    /// prevented lockouts that this member has to count.
     ///
     /// `known` has the same meaning as in [`Lockouts::failed`].
     pub fn settle(
@@ -206,7 +208,7 @@ impl JointLockouts {
         timeline.logins.is_empty() && timeline.unsettled.keys().all(|order| order.member != own)
     }
 
-    /// Returns the next binds that are not in the table yet, for a member that joins.
+    /// Returns the next binds that are not in the table of failures yet, for a member that joins.
     pub fn unsettled(&self, after: Option<Order>) -> Vec<Notice> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let timeline = self.timeline.lock();
@@ -223,14 +225,15 @@ impl JointLockouts {
         Snapshot { page: self.lockouts.page(first), settled_until: timeline.settled_until }
     }
 
-    /// Imports a part of another member's table. Without it, a new member would count the current lockouts again.
+    /// Imports a part of another member's table of failures. Without it, a new member would count the current lockouts
+    /// again.
     pub fn restore(&self, Snapshot { page, settled_until }: Snapshot) {
         let mut timeline = self.timeline.lock();
         timeline.unsettled.retain(|order, notice| order.at > settled_until || !page.covers(&notice.name));
         self.lockouts.replace(page);
     }
 
-    /// Notes that binds up to this time have not reached every member's table.
+    /// Notes that binds up to this time have not reached every member's table of failures.
     pub fn note_dropped(&self, at: Tick) {
         let mut timeline = self.timeline.lock();
         timeline.dropped_at = timeline.dropped_at.max(Some(at));

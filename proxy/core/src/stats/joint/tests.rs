@@ -12,7 +12,7 @@ fn name(number: u32) -> NameKey {
     NameKey(blake3::hash(&number.to_le_bytes()).as_bytes()[..16].try_into().unwrap())
 }
 
-/// Three members whose rounds end at different moments.
+/// Three members that exchange their binds at different moments.
 #[derive(Default)]
 struct Cluster {
     members: [JointLockouts; 3],
@@ -90,7 +90,7 @@ fn new_members_continue_from_the_failures_and_lockouts_of_the_other_members() {
 }
 
 #[test]
-fn ordinary_logins_and_a_rapidly_retrying_device_cause_few_notices() {
+fn ordinary_logins_and_a_rapidly_retrying_device_cause_few_reports_to_other_members() {
     let mut cluster = Cluster::default();
     for number in 0..50_000 {
         cluster.members[0].logged_in(&name(1), cluster.now);
@@ -102,7 +102,7 @@ fn ordinary_logins_and_a_rapidly_retrying_device_cause_few_notices() {
 }
 
 #[test]
-fn a_flood_against_real_accounts_is_truncated_and_the_loss_is_reported() {
+fn a_flood_of_failures_at_real_accounts_is_truncated_and_the_loss_is_reported() {
     let mut cluster = Cluster::default();
     (0..10_000).for_each(|number| cluster.fail(0, number));
     cluster.pass(250);

@@ -1,4 +1,4 @@
-//! Takes over the devices of a member that leaves, and lets inactive ones expire.
+//! Takes over the device statistics of a member that leaves, and lets inactive ones expire.
 
 use std::time::Duration;
 
@@ -13,17 +13,18 @@ use crate::time::Tick;
 /// field, and would otherwise pass from member to member forever.
 pub const KEPT_FOR: Duration = Duration::from_secs(MAX_DAYS as u64 * 86_400);
 
-/// What a full table has dropped.
+/// What a full table of devices has dropped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Losses {
-    /// The latest bind that is missing.
+    /// The time of the latest bind that is missing from the table.
     pub until: Option<Tick>,
-    /// The highest failure count of an active pair that is missing.
+    /// The highest failure count of an active pair of name and source that is missing from the table.
     pub most_failures: u64,
 }
 
 impl Offenders {
-    /// Adds the binds that another member has counted for a pair. That member writes their audit events itself.
+    /// Adds the binds that another member has counted for a pair of name and source. That member writes their audit
+    /// events itself.
     pub fn inherit(&mut self, mut other: Offender, now: Tick) {
         other.overcount = other.overcount.min(other.failures);
         let count = other.failures - other.overcount;
@@ -38,7 +39,9 @@ impl Offenders {
         reported.throttled += tally.throttled;
     }
 
-    /// Returns the position of the pair and the time at which this member's own binds begin, or `None` if it is dropped.
+    /// Merges another member's counts for a name and source into the table. Returns their position and the time at
+    /// which this member's own binds begin, or `None` if the counts are dropped because they are outdated or too old
+    /// for a full table.
     fn place(&mut self, other: Offender, now: Tick) -> Option<(usize, Tick)> {
         let last_seen = other.last_seen;
         let Some(at) = self.position(&other.key, other.source) else {
@@ -69,7 +72,7 @@ impl Offenders {
         self.forgotten_until = self.forgotten_until.max(losses.until);
     }
 
-    /// Drops the pairs that have been inactive for [`KEPT_FOR`].
+    /// Drops the pairs of name and source that have been inactive for [`KEPT_FOR`].
     pub fn expire(&mut self, now: Tick) {
         self.pairs.retain(|pair| now <= pair.offender.last_seen.after(KEPT_FOR));
         if self.pairs.len() == self.counts.len() {

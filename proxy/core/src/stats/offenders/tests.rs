@@ -95,7 +95,7 @@ fn the_table_reports_the_time_up_to_which_it_has_lost_binds() {
 }
 
 #[test]
-fn a_full_table_drops_inactive_pairs_first_and_is_exact_again_a_day_after_a_flood() {
+fn a_full_table_drops_inactive_devices_first_and_its_counts_are_exact_again_a_day_after_a_flood() {
     let mut table = Offenders::new(4);
     (0..400).for_each(|name| record(&mut table, name, 1, name.into()));
     for now in 40 * DAY..40 * DAY + 8 {
@@ -145,7 +145,7 @@ fn devices_beyond_the_limit_of_one_audit_batch_come_first_in_the_next() {
 }
 
 #[test]
-fn the_count_of_an_unlisted_pair_is_bounded() {
+fn a_ranking_states_the_highest_possible_failure_count_of_the_devices_that_it_omits() {
     let mut sketch = Offenders::new(10);
     for (name, times) in [(1, 7), (2, 5), (3, 3)] {
         (0..times).for_each(|now| record(&mut sketch, name, 1, now));
@@ -158,7 +158,8 @@ fn the_count_of_an_unlisted_pair_is_bounded() {
 }
 
 proptest! {
-    /// Tests the limits that [`Offenders`] guarantees, with few pairs that repeat and many that do not.
+    /// Tests the limits that [`Offenders`] guarantees, with few pairs of name and source that repeat and many that do
+    /// not.
     #[test]
     fn counts_are_accurate_to_within_the_stated_error(
         streams in vec((1_usize..12, vec((0_u32..24, 0_u32..3), 0..400)), 1..5),
@@ -170,7 +171,8 @@ proptest! {
         for (capacity, stream) in &streams {
             let mut sketch = Offenders::new(*capacity);
             for (now, (name, host)) in (0..).zip(stream) {
-                // Squared, so that low numbers are frequent. No two tables share a name.
+                // The name's number is squared, so that low numbers are frequent. The offset keeps two tables from
+                // sharing a name.
                 let name = name * name / 24 + 100 * sketches.len() as u32;
                 record(&mut sketch, name, *host, now);
                 *truth.entry((key(name), source(*host))).or_default() += 1;
@@ -211,7 +213,7 @@ fn hand_over(leaver: &Offenders, heir: &mut Offenders, now: u64) {
 }
 
 #[test]
-fn inherited_binds_are_added_and_get_no_second_audit_event() {
+fn binds_taken_over_from_another_member_are_added_and_get_no_second_audit_event() {
     let mut leaver = Offenders::new(10);
     let mut heir = Offenders::new(10);
     (1..=5).for_each(|now| record(&mut leaver, 1, 1, now));
@@ -230,7 +232,7 @@ fn inherited_binds_are_added_and_get_no_second_audit_event() {
 }
 
 #[test]
-fn a_fixed_devices_counts_are_not_merged_with_a_later_typo_whichever_member_inherits() {
+fn a_repaired_devices_counts_are_not_merged_with_a_later_typo_whichever_member_takes_over_the_other() {
     let table = |password, tries, at| {
         let mut table = Offenders::new(10);
         let failed = Failed::Here(PasswordCounter::one(&Digest([password; 16])));
@@ -245,7 +247,7 @@ fn a_fixed_devices_counts_are_not_merged_with_a_later_typo_whichever_member_inhe
 }
 
 #[test]
-fn an_inactive_device_evicts_no_active_one_and_eventually_expires() {
+fn an_inactive_device_taken_over_from_another_member_evicts_no_active_one_and_eventually_expires() {
     let mut leaver = Offenders::new(10);
     (1..=2).for_each(|name| record(&mut leaver, name, 1, 5));
     let mut heir = Offenders::new(2);

@@ -35,7 +35,8 @@ pub struct AccountFact {
     pub event: AccountEvent,
 }
 
-/// Of two events about the same subject, the record keeps the greater one, which is the later one.
+/// An event in an account's record. Of two events about the same subject, such as the same password, the record keeps
+/// the one that sorts last, which is the later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountEvent {
     pub at: Tick,
@@ -44,7 +45,7 @@ pub struct AccountEvent {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EventKind {
-    /// Somebody logged in under this name.
+    /// A user logged in under this name.
     LoggedInAs(NameKey),
     /// This name belongs to the account, and a password has failed under it or was throttled. It is a separate event
     /// kind so that an attacker who tries many spellings cannot displace the names under which Alice logs in.
@@ -63,16 +64,17 @@ pub enum EventKind {
     HoldBegan {
         spent: u32,
     },
-    /// The password was changed, although the entry goes on showing this same version.
+    /// The password was changed, although the entry goes on showing this same password version.
     ChangedUnseen(PasswordVersion),
     /// A flush. In state files of builds up to 0.3.0, it may also stand for a write through a member.
     FailuresForgotten,
-    /// A read showed this version for the first time, so the known-good passwords may be outdated.
+    /// An account read showed this password version for the first time, so the known-good passwords may be outdated.
     Changed(PasswordVersion),
     Guesses(GuessCount),
     PreventedLock(PreventedLock),
     GuessingSource(GuessingSource),
-    /// A read showed that the guesses so far no longer count: the directory's counter was reset, or the password changed.
+    /// An account read showed that the guesses so far no longer count: the directory's failure count was reset, or the
+    /// password changed.
     CounterReset,
     /// A password was rejected just as the account became locked. Only `explain` uses it. The directory may have
     /// counted the failure, or may have rejected the correct password because of the lockout, so it is not a
@@ -80,7 +82,7 @@ pub enum EventKind {
     RefusedAtLock,
 }
 
-/// A password that was not known to be right.
+/// A password that was not known to be correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PresentedPassword {
     pub password: PasswordTag,
@@ -92,7 +94,7 @@ pub struct PresentedPassword {
     pub is_stale: bool,
 }
 
-/// A password that a directory refused.
+/// A password that a directory rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FailedAttempt {
     pub presented: PresentedPassword,
@@ -103,8 +105,8 @@ pub struct FailedAttempt {
     pub level: u8,
     /// The account's failure count including this failure; 0 if the directory did not count it.
     pub spent: u32,
-    /// The server whose counter was seen to include it. This must stay the last field: events are compared field by
-    /// field, and the copy that has a server must win against the one that has none.
+    /// The server whose failure count was seen to include this failure. This must stay the last field: events are
+    /// compared field by field, and the copy that has a server must win against the one that has none.
     pub shown_by: Option<ServerTag>,
 }
 
@@ -122,8 +124,8 @@ pub enum Validity {
     /// The name may have been at fault, and not the password.
     ThisNameOnly,
     ForTtl,
-    /// The old password failed right after a change, and a second change could have the same timestamp. Once a second
-    /// change is ruled out, the failure stays valid until the next change.
+    /// The old password failed right after a password change, and a second change could have the same timestamp. Once a
+    /// second change is ruled out, the failure stays valid until the next change.
     Settling,
     UntilChange,
 }
@@ -141,10 +143,10 @@ impl ServerTag {
 
 /// The tags that identify, in recorded failures, the server that answered an account read.
 ///
-/// Several domain controllers may stand behind one configured name, so a failure gets the name that the controller gives
-/// itself. State files of the build d4ffb41 have the configured name instead, and a proxy without `softLockout` writes it
-/// too. If those failures looked like another controller's, they would go on counting after the owner's login has reset the
-/// counter.
+/// Several domain controllers may stand behind one configured name, so a failure gets the name that the controller
+/// gives itself. State files of the build d4ffb41 have the configured name instead, and a proxy without `softLockout`
+/// writes it too. If those failures looked like another controller's, they would go on counting after the user's login
+/// has reset the failure count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerTags {
     /// The tag for new failures.
@@ -221,8 +223,8 @@ impl EventKind {
         matches!(self, Self::Throttled { .. })
     }
 
-    /// Returns true for the events that a full table evicts only together with their whole record. Without them, an
-    /// attacker who fills the table could guess without limit.
+    /// Returns true for the events that a full table evicts last, and only together with their whole record. Without
+    /// them, an attacker who fills the table could guess without limit.
     pub(super) fn is_evicted_last(&self) -> bool {
         matches!(self, Self::Guesses(_) | Self::PreventedLock(_) | Self::CounterReset)
     }

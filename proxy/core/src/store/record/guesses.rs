@@ -10,9 +10,9 @@ use crate::time::Tick;
 
 /// The guesses that one member has throttled instead of forwarding them to the directory.
 ///
-/// Gossip is not synchronized with the cluster lock on the account. If all members incremented one count, a member that
-/// has not received the latest value would overwrite it. So each member keeps its own count, and the counts are added
-/// up.
+/// Gossip is not synchronized with the cluster-wide mutex on the account. If all members incremented one count, a
+/// member that has not received the latest value would overwrite it. So each member keeps its own count, and the counts
+/// are added up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GuessCount {
     pub member: Origin,
@@ -29,17 +29,17 @@ pub struct GuessCount {
 pub struct PreventedLock {
     pub began: Tick,
     pub until: Tick,
-    /// The newest password version that a read had shown when the prevented lockout began or was ended.
+    /// The newest password version that an account read had shown when the prevented lockout began or was ended.
     pub version: Option<PasswordVersion>,
-    /// The time of the change that had led to that version.
+    /// The time of the password change that had led to the password version in `version`.
     pub changed: Option<DirectoryTime>,
-    /// False if the proxy cannot know that the directory would have locked.
+    /// Whether sources may be blocked. False if the proxy cannot know that the directory would have locked the account.
     pub blocks_sources: bool,
     /// True once a bind was rejected because all sources are blocked.
     pub has_blocked_all: bool,
 }
 
-/// A source from which guesses have come during a prevented lockout.
+/// A source from which guesses have come while the account would have been locked without the proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GuessingSource {
     pub source: Source,

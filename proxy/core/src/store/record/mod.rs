@@ -29,7 +29,7 @@ pub struct Record {
     events: Vec<AccountEvent>,
 }
 
-/// A password that the directory accepted, and has not refused since.
+/// A password that the directory accepted, and has not rejected since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GoodPassword {
     pub at: Tick,
@@ -148,7 +148,7 @@ impl Record {
         })
     }
 
-    /// Returns the events that would end every failure that can still make a password known-bad.
+    /// Returns the events that would expire all of this record's failures that can still make a password known-bad.
     pub(super) fn ends_of_failures(&self, now: Tick) -> impl Iterator<Item = AccountEvent> {
         let holds = move |failed: &FailedAttempt| match failed.validity {
             _ if self.good_password(PasswordTags { current: failed.presented.password, previous: None }).is_some() => {
@@ -224,7 +224,8 @@ impl Record {
         self.without_throttled().rev().find(|event| event.kind.password().is_some_and(|tag| password.has(tag)))
     }
 
-    /// Returns true if a password was presented under another version than this one, and none has succeeded under this one.
+    /// Returns true if a password was presented under another password version than this one, and none has succeeded
+    /// under this one.
     pub(crate) fn awaits_login_after_change(&self, current: PasswordVersion) -> bool {
         let mut versions = self.events.iter().filter_map(|event| event.kind.version());
         versions.any(|version| version != current) && !self.has_success_under(current, Tick(0))
@@ -236,7 +237,7 @@ impl Record {
         self.without_throttled().any(|event| event.at > time && is_one(event))
     }
 
-    /// Returns true if the last success of this password was under this version.
+    /// Returns true if the last success of this password was under this password version.
     pub(crate) fn has_succeeded_under(&self, password: PasswordTags, password_version: PasswordVersion) -> bool {
         let mut successes = self.without_throttled().filter(|event| matches!(event.kind, EventKind::Succeeded { .. }));
         successes.any(|event| {
@@ -254,23 +255,23 @@ impl Record {
             .map(|(_, version)| version)
     }
 
-    /// Returns when a read showed a change, unless a password has succeeded since.
+    /// Returns when an account read showed a password change, unless a password has succeeded since.
     pub(crate) fn changed_since_login(&self) -> Option<Tick> {
         self.since_last_success().find(|event| matches!(event.kind, EventKind::Changed(_))).map(|event| event.at)
     }
 
-    /// Returns when the password was found to have changed although the entry went on showing this version.
+    /// Returns when the password was found to have changed although the entry went on showing this password version.
     pub fn changed_unseen(&self, password_version: PasswordVersion) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::ChangedUnseen(password_version)).then_some(())).map(|(at, ())| at)
     }
 
-    /// Like [`Self::changed_unseen`], under any version.
+    /// Like [`Self::changed_unseen`], under any password version.
     pub(crate) fn last_unseen_change(&self) -> Option<Tick> {
         self.latest(|kind| matches!(kind, EventKind::ChangedUnseen(_)).then_some(())).map(|(at, ())| at)
     }
 
     /// Returns the last flush of this account or name. `flush --all` is left out, or it would give every account that
-    /// is under attack one more attempt beyond its budget, and reset its guess limit.
+    /// is under attack one more attempt beyond its failure budget, and reset its guess limit.
     pub fn failures_forgotten_at(&self) -> Option<Tick> {
         self.latest(|kind| (*kind == EventKind::FailuresForgotten).then_some(())).map(|(at, ())| at)
     }
@@ -298,7 +299,8 @@ impl Record {
         })
     }
 
-    /// Returns the latest prevented lockout, which may have ended.
+    /// Returns the latest prevented lockout (a period in which the account would be locked without the proxy), which
+    /// may have ended.
     #[inline]
     pub(crate) fn prevented_lock(&self) -> Option<(Tick, PreventedLock)> {
         self.latest(|kind| if let EventKind::PreventedLock(lock) = kind { Some(*lock) } else { None })

@@ -32,9 +32,9 @@ struct RecordTable {
     events: usize,
     quota: usize,
     evicted: u64,
-    /// Position of the next eviction.
+    /// The slot at which the search for a record to evict continues.
     eviction_hand: ClockHand,
-    /// Position of the next sweep.
+    /// The slot at which the periodic cleanup of old events continues.
     sweep_hand: ClockHand,
 }
 
@@ -159,7 +159,8 @@ impl RecordTable {
         };
         let Some((has_spare, slot)) = victim else { return };
         self.edit(slot, |record| {
-            // Evict from the kind with the highest limit, where a single event matters least.
+            // Evict an event of the kind of which a record may keep the most, because a single event matters least
+            // there.
             let least = evictable(record).min_by_key(|(_, event)| Reverse(event.kind.limit()));
             match least.map(|(place, _)| place).filter(|_| has_spare) {
                 Some(place) => drop(record.events.drain(place..=place)),
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn only_successes_and_the_names_of_logins_never_expire() {
+    fn only_successful_logins_and_their_names_never_expire_from_an_accounts_history() {
         let mut records = Records::default();
         log_in(&mut records.accounts, 1);
         records.add(&AccountFact { record_key: RecordKey::Account(AccountId(bytes(1))), event: guess(1) }, Tick(0));

@@ -69,7 +69,7 @@ fn the_estimated_number_of_names_is_close_to_the_real_one() {
 }
 
 #[test]
-fn a_hit_is_reported_once_in_an_interval_even_if_the_table_is_full() {
+fn a_login_with_a_sprayed_password_is_reported_once_per_interval_even_if_the_table_is_full() {
     let mut sprays = Sprays::new(RULES, INTERVAL);
     spray(&mut sprays, WINTER, 0..20, 0);
     for second in 0..=300 {

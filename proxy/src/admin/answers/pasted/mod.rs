@@ -45,7 +45,7 @@ impl Pasted {
     pub fn without_full_stop(&self) -> Option<Self> {
         let visible = visible(&self.raw);
         let shorter = |text: &str| Some(text.strip_suffix(SENTENCE_ENDS)?.trim_end_matches(SENTENCE_ENDS).to_owned());
-        // The full stop may be inside the quotes, too.
+        // The period that ends the sentence may be inside the quotes.
         let text = shorter(visible.trim_end()).or_else(|| shorter(&self.name))?;
         (!text.trim().is_empty()).then(|| Self::new(&text))
     }
@@ -211,7 +211,7 @@ fn ldif_name(value: &str) -> Option<String> {
     value.contains(['=', '\\', '@']).then_some(value)
 }
 
-/// Returns the entries of a list of recipients, or else the one name that `text` is.
+/// Returns the entries of a list of mail recipients, or else `text` as a single name.
 fn addresses(text: &str) -> Vec<&str> {
     let words = text.split(|c: char| c.is_whitespace() || ";,<>()[]".contains(c));
     let mut all: Vec<&str> = words.filter(|word| word.contains('@')).map(|word| address(bare(word))).collect();
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn a_possible_list_is_split_at_lines_commas_or_spaces() {
+    fn text_that_may_be_a_list_of_names_is_split_at_lines_commas_or_spaces() {
         let cases: [(&str, &[&[&str]]); 8] = [
             ("amoreau", &[]),
             ("amoreau dlind", &[&["amoreau", "dlind"]]),
@@ -343,7 +343,7 @@ mod tests {
     proptest! {
         /// An empty value in a filter is an error at some directories, and matches everybody at others.
         #[test]
-        fn no_spelling_is_empty(raw in "[ .,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
+        fn no_spelling_derived_from_a_pasted_name_is_empty(raw in "[ .,;()<>@'\"=a\u{feff}\u{301}\r]{1,8}") {
             let pasted = Pasted::new(&raw);
             let all = [pasted.spellings(), pasted.rewritten(), pasted.words().concat(), pasted.possible_lists().concat(), pasted.listed].concat();
             prop_assert!(all.iter().all(|spelling| !spelling.is_empty()), "{all:?}");

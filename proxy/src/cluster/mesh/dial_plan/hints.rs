@@ -1,4 +1,4 @@
-//! Addresses that are worth trying although discovery does not list them. Pure.
+//! Hints: addresses of possible members that are worth dialing although discovery does not list them. Does no I/O.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,10 +8,12 @@ use bindproxy_core::cluster::message::{Introduction, NodeId};
 use bindproxy_core::cluster::wire::MAX_INTRODUCTIONS;
 use bindproxy_core::time::ProcessTick;
 
-/// Room for a full list of introductions plus the same number of lost members.
+/// Room for the longest list of members that a peer can introduce, plus the same number of members whose connection was
+/// lost.
 pub(super) const MAX_HINTS: usize = 2 * MAX_INTRODUCTIONS;
 
-/// The longest partition after which members find each other without discovery.
+/// How long an address is kept. This is the longest network partition after which members find each other without
+/// discovery.
 const LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// Between these limits, the pause before a lost member is dialled again is a tenth of the time that it has been gone.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
@@ -19,7 +21,8 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
-    /// Dialled once. If the member is still there, it is introduced again.
+    /// Another member has told this one about the address. It is dialed once. If a member is still there, the address
+    /// is introduced again.
     Introduced,
     /// The member was reached at this address, and disappeared without a goodbye message. It is dialled repeatedly,
     /// because the member that introduced it may have left by the time a partition heals.
@@ -65,8 +68,8 @@ impl Hints {
         self.insert(address, Hint { node, origin: Origin::Lost, since: now, stage });
     }
 
-    /// Inserts a hint. In a full table, it replaces the oldest one. Hints that are being dialled are kept, which limits
-    /// the open sockets.
+    /// Inserts a hint (an address that discovery does not list). In a full table, it replaces the oldest one. Hints
+    /// that are being dialed are kept, which limits the open sockets.
     fn insert(&mut self, address: SocketAddr, hint: Hint) {
         if self.0.len() >= MAX_HINTS && !self.0.contains_key(&address) {
             let idle = self.0.iter().filter(|(_, hint)| hint.stage != Stage::Dialling);

@@ -1,7 +1,7 @@
-//! Decides which addresses are dialled, and when. Pure.
+//! Decides which addresses are dialled, and when. Does no I/O.
 //!
-//! An address proves nothing: the certificate and the greeting tell which member answers there. Several addresses may
-//! lead to one member, and one of them to this process itself.
+//! An address proves nothing: the certificate and the handshake message tell which member answers there. Several
+//! addresses may lead to one member, and one of them to this process itself.
 //!
 //! A member is *expected* at an address that discovery lists, or from which it has connected to this one. Other
 //! addresses are `hints`, and it is not an error if they lead nowhere.
@@ -23,8 +23,8 @@ use self::hints::Hints;
 
 /// The maximum number of addresses that are used from one discovery result.
 pub const MAX_ADDRESSES: usize = 256;
-/// The maximum number of known addresses, including those of members that dialled this process, and hints that are
-/// being dialled.
+/// The maximum number of known addresses, including those of members that dialled this process, and unlisted addresses
+/// (hints) that are being dialed.
 const MAX_KNOWN_ADDRESSES: usize = 2 * MAX_ADDRESSES + hints::MAX_HINTS;
 
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
@@ -32,15 +32,16 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 /// The backoff for addresses that lead to no member of this cluster, to a member with an incompatible protocol, to this
 /// process, or to a member that is connected by another address.
 const WRONG_ADDRESS_BACKOFF: Duration = Duration::from_secs(60);
-/// A Service chooses a member at random, so reaching this process once does not show that there is no other member. A
-/// member that concluded so would start with an empty cache, and would not be kept unready in a bad rollout.
+/// How often this process must reach itself through a Kubernetes Service before it assumes that it is alone. A Service
+/// chooses a member at random, so one attempt proves nothing. A member that concluded too early would start with an
+/// empty cache, and would not be kept unready in a bad rollout.
 const HAIRPINS_UNTIL_ALONE: u32 = 20;
 const HAIRPIN_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The reason why an attempt to reach a member failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// No connection, or no complete greeting.
+    /// No connection, or no complete handshake.
     Unreachable,
     /// The process that answers is not a member of this cluster.
     NotAMember,
@@ -66,7 +67,7 @@ pub enum Parting {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// To be dialled at this time.
+    /// The address is to be dialed at this time.
     Waiting(ProcessTick),
     Dialling,
     Linked(NodeId),
@@ -80,7 +81,7 @@ struct AddressState {
     failures: u32,
     /// True if the latest discovery result contains this address.
     listed: bool,
-    /// Connections that the member listening there has opened to this process.
+    /// The number of connections that the member at this address has opened to this process.
     calls: u32,
     /// The member that answered here last, while it was connected by another address.
     alias_of: Option<NodeId>,
@@ -132,11 +133,11 @@ pub struct DiscoveryChanges {
 pub struct DialPlan {
     addresses: BTreeMap<SocketAddr, AddressState>,
     hints: Hints,
-    /// The listed addresses that are known to stand for no particular member.
+    /// The listed addresses that lead to no particular member, such as that of a Kubernetes Service.
     services: BTreeSet<SocketAddr>,
-    /// The addresses that count as listed only because a member was met there before.
+    /// The addresses that discovery does not list, but that count as listed because a member was reached there before.
     remembered: BTreeSet<SocketAddr>,
-    /// True once a starting member no longer waits for the remembered addresses.
+    /// True once a starting member no longer waits for the addresses at which members were reached before.
     ignores_remembered: bool,
     /// The attempts of this process that have ended with [`Failure::Hairpin`].
     hairpins: u32,
@@ -227,7 +228,8 @@ impl DialPlan {
         })
     }
 
-    /// Returns false for a mere hint, whose failure is not worth a warning.
+    /// Returns false for an address that is only a hint and not listed by discovery. A failure to connect there is not
+    /// worth a warning.
     pub fn expects_member(&self, address: SocketAddr) -> bool {
         self.addresses.get(&address).is_some_and(AddressState::expects_member)
     }
@@ -307,7 +309,8 @@ impl DialPlan {
         let longest = match failure {
             Failure::Unreachable => growing,
             Failure::Hairpin if is_undecided => HAIRPIN_BACKOFF,
-            // While DNS answers from its cache, the Service may be the only way to the other pods.
+            // While DNS returns outdated addresses from its cache, the Kubernetes Service may be the only way to the
+            // other pods, so it is retried soon.
             Failure::Hairpin if is_alone => growing,
             Failure::NotAMember | Failure::Incompatible | Failure::Myself | Failure::Hairpin | Failure::Alias => {
                 WRONG_ADDRESS_BACKOFF
@@ -375,7 +378,8 @@ impl DialPlan {
         let may_lead_to_one = |entry: &&AddressState| {
             entry.leads_to_member() || (entry.failure == Some(Failure::Hairpin) && self.may_have_missed_others())
         };
-        // A host that lists only itself must start at once while the others are down.
+        // Stop waiting for previously known members that are unreachable: a host that lists only itself must start at
+        // once while the others are down.
         let is_given_up = |(address, entry): &(&SocketAddr, &AddressState)| {
             let is_reached = matches!(entry.state, State::Linked(_)) || entry.calls > 0;
             self.remembered.contains(address) && !is_reached && (self.ignores_remembered || entry.failure.is_some())

@@ -173,7 +173,7 @@ fn members(lasts: impl IntoIterator<Item = u16>) -> Vec<Introduction> {
     lasts.into_iter().map(|last| Introduction { node: NodeId(last.into()), address: address(last) }).collect()
 }
 
-/// Returns a plan that is connected with member 1, which was introduced.
+/// Returns a dial plan that is connected with member 1, whose address came from another member.
 fn after_an_introduction() -> DialPlan {
     let mut plan = DialPlan::default();
     plan.introduced(&members([1]), ProcessTick(0));
@@ -184,7 +184,7 @@ fn after_an_introduction() -> DialPlan {
 }
 
 #[test]
-fn an_introduced_address_is_dialled_once_and_no_member_is_expected_there() {
+fn an_address_introduced_by_a_peer_is_dialled_once_and_no_member_is_expected_there() {
     let mut plan = DialPlan::default();
     for now in [ProcessTick(0), ProcessTick(10_000)] {
         plan.introduced(&members([1]), now);
@@ -248,7 +248,7 @@ fn a_member_that_disappeared_without_a_goodbye_is_redialled_for_a_day() {
 }
 
 #[test]
-fn a_flood_of_introductions_leaves_room_for_discovered_and_incoming_members() {
+fn a_flood_of_addresses_introduced_by_peers_leaves_room_for_discovered_and_incoming_members() {
     let mut plan = DialPlan::default();
     let now = ProcessTick(0);
     let mut dialled = 0;
@@ -306,7 +306,7 @@ fn an_unresponsive_service_delays_the_start_but_is_not_a_missing_member() {
 }
 
 #[test]
-fn a_lost_connection_does_not_redial_an_alias_address_that_is_already_being_dialled() {
+fn a_lost_connection_does_not_redial_a_members_second_address_that_is_already_being_dialled() {
     let mut plan = after_an_introduction();
     plan.learn(&found([2]), ProcessTick(0));
     plan.due(ProcessTick(0));

@@ -4,7 +4,8 @@ use super::super::comparison::tests::view;
 use super::super::view::BaseAnswer::{self, Entry, Fails, Missing, Unanswered};
 use super::*;
 
-/// Returns the health after a check every 5 s with these answers, while another server shows its base entry.
+/// Returns the health of an address after one check every 5 s, in which it gives these answers, while another server
+/// shows its base entry.
 fn checked(answers: &[BaseAnswer]) -> AddressHealth {
     let mut health = AddressHealth::default();
     answers.iter().zip(1..).for_each(|(answer, number)| check(&mut health, *answer, number * 5_000));
@@ -72,7 +73,7 @@ fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interr
 }
 
 #[test]
-fn a_replica_in_its_first_copy_is_not_healthy_until_its_context_csn_search_is_answered() {
+fn a_replica_in_initial_replication_is_not_healthy_until_its_context_csn_search_is_answered() {
     let primary = checked(&[BaseAnswer::Synchronized]);
     let views = primary.views_for_comparison(ProcessTick(0), ProcessTick(0)).unwrap();
     let mut replica = AddressHealth::default();
@@ -82,7 +83,7 @@ fn a_replica_in_its_first_copy_is_not_healthy_until_its_context_csn_search_is_an
 }
 
 #[test]
-fn a_change_at_all_servers_does_not_count_against_the_one_that_is_checked_first() {
+fn a_base_entry_failing_at_all_servers_does_not_degrade_the_server_that_is_checked_first() {
     for answer in [Missing, BaseAnswer::Errs(80), BaseAnswer::Dropped] {
         let mut first = AddressHealth::default();
         let second = checked(&[Entry, answer]);
@@ -116,7 +117,7 @@ fn a_replica_still_counts_as_empty_when_the_other_server_disables_anonymous_acce
 }
 
 #[test]
-fn logins_of_two_names_show_that_the_base_entry_is_only_hidden() {
+fn logins_of_two_users_show_that_a_base_entry_reported_as_missing_is_only_hidden() {
     for (names, is_healthy) in [(["cn=admin", "cn=admin"], false), (["cn=admin", "uid=ann"], true)] {
         let mut health = checked(&[Entry, Missing]);
         names.iter().for_each(|name| health.bind_answered(Some(name.as_bytes())));
@@ -160,7 +161,7 @@ fn is_healthy_compared_with(health: &mut AddressHealth, own: &View, other: &Comp
 }
 
 #[test]
-fn a_server_lacking_only_the_service_account_stays_healthy_after_a_pause_but_not_a_restart() {
+fn a_server_that_lacks_only_the_service_account_stays_healthy_after_a_short_outage_but_not_a_long_one() {
     let own = View { service_account: ServiceAccountView::Missing, ..view(&[Entry]) };
     let other = View { service_account: ServiceAccountView::LoggedIn(view(&[Entry]).anonymous), ..view(&[Entry]) };
     let mut health = AddressHealth::default();
@@ -189,7 +190,7 @@ fn an_empty_suffix_degrades_a_server_only_for_ten_minutes_after_a_client_has_use
 }
 
 #[test]
-fn the_failures_of_an_empty_server_are_withdrawn_when_another_takes_its_binds() {
+fn failed_binds_at_an_empty_server_are_removed_from_the_cache_once_another_server_is_healthy() {
     let mut health = checked(&[Missing, Missing]);
     let withdrawn =
         [false, true, true].map(|is_any_healthy| health.sweep(false, is_any_healthy, ProcessTick(11_000)).is_some());
@@ -212,7 +213,7 @@ fn requests_are_cut_off_only_if_their_server_is_silent_and_another_is_healthy() 
 }
 
 #[test]
-fn clients_stay_at_a_server_that_is_down_while_its_open_connections_pass_their_tests() {
+fn clients_stay_at_a_server_that_refuses_new_connections_while_its_open_connections_still_work() {
     let (mut full, policy) = (down(Failure::Timeout), HealthCheck::default());
     let begun = [24_999, 25_000, 25_001, 30_000].map(|now| full.begin_test(&policy, ProcessTick(now)));
     assert_eq!(begun, [false, true, false, true]);
@@ -223,7 +224,7 @@ fn clients_stay_at_a_server_that_is_down_while_its_open_connections_pass_their_t
 }
 
 #[test]
-fn a_server_counts_as_paused_until_25_seconds_after_its_last_answer() {
+fn a_server_that_times_out_counts_as_only_paused_until_25_seconds_after_its_last_answer() {
     let is_over = |failure, last_heard, now| {
         let mut health = checked(&[Entry]);
         health.failed(failure, &HealthCheck::default(), ProcessTick(13_000));

@@ -8,7 +8,7 @@ const NOW: Tick = Tick(1_000_000);
 const KEY: &[u8; 32] = &[1; 32];
 const NONCE: [u8; NONCE_LEN] = [9; NONCE_LEN];
 
-/// The file of a member whose cluster is a day ahead of its host.
+/// Returns the saved state of a member whose cluster clock is a day ahead of its host's clock.
 fn facts() -> Saved {
     let facts = vec![Fact::FlushedAll(EventTime::at(Tick(7))); 3];
     Saved { facts, at: NOW.after(Duration::from_secs(86_400)), host_time: NOW, by: Role::Member }
@@ -18,7 +18,7 @@ fn sealed() -> Vec<u8> {
     seal(&facts(), KEY, NONCE).unwrap()
 }
 
-/// Returns a file that the key opens, with other plain text.
+/// Returns a state file that is validly encrypted with the key, after `change` has altered its plain text.
 fn resealed(change: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut plain = decrypt(&sealed()[HEADER.len() + NONCE_LEN..], KEY, NONCE).unwrap();
     change(&mut plain);
@@ -75,7 +75,7 @@ fn a_file_from_over_a_minute_in_the_future_is_refused() {
 /// The release a7f345f wrote this file in front of OpenLDAP, after a flush, a login by Alice, a bind with her former
 /// password, and a guess for a name without an account.
 #[test]
-fn the_state_file_of_a7f345f_is_restored_completely() {
+fn a_state_file_written_by_the_earlier_release_a7f345f_is_restored_completely() {
     const STOPPED: Tick = Tick(1_798_231_369_338 - 1_767_225_600_000);
     let key = crate::config::HashKey::from_file_contents(include_bytes!("../../../../tests/golden/a7f345f/hash.key"));
     let (key, contents) = (*key.unwrap().expose(), include_bytes!("../../../../tests/golden/a7f345f/state-file"));
@@ -117,7 +117,8 @@ fn the_state_file_of_a7f345f_is_restored_completely() {
     assert_eq!(facts.len(), 4);
 }
 
-/// Returns a store with all facts of a file that the test `state_file` of the suite `releases` has recorded.
+/// Returns a negative cache restored from a state file, and the file's records. The test `state_file` of the suite
+/// `releases` has recorded the file.
 fn restored(key: &[u8], contents: &[u8], now: Tick) -> (BindCache<()>, Vec<Fact>) {
     let key = *crate::config::HashKey::from_file_contents(key).unwrap().expose();
     let ttl = Duration::from_secs(900);
@@ -139,7 +140,7 @@ fn restored(key: &[u8], contents: &[u8], now: Tick) -> (BindCache<()>, Vec<Fact>
 fn state_files_of_all_releases_restore_the_passwords_of_names_in_every_writing_system() {
     macro_rules! of {
         ($release:literal, $written:literal) => {{
-            // Just after the file was written, from milliseconds since 1970.
+            // The time just after the file was written, converted from milliseconds since 1970 to a tick.
             let now = Tick($written - 1_767_225_600_000);
             let (cache, facts) = restored(
                 include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.key")),

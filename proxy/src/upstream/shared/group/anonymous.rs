@@ -1,4 +1,4 @@
-//! Opens the connections of the anonymous group, one at a time.
+//! Opens the connections that anonymous sessions share, one at a time.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -24,8 +24,8 @@ pub struct Opening {
 
 pub enum Found {
     Shared(Rc<SharedConnection>),
-    /// A connection to a server that the group does not want, such as a standby while the primary is healthy. It serves
-    /// one session.
+    /// A connection to a server that anonymous sessions should not share, such as a standby while the primary is
+    /// healthy. It serves only one session.
     Fallback(Box<ExclusiveConnection>),
 }
 
@@ -41,7 +41,8 @@ impl Group {
         let is_good = |shared: &&Rc<SharedConnection>| shared.is_serving() && shared.has_good_server();
         let good = || self.connections.borrow().iter().find(is_good).cloned();
         let pool = &self.resources.pool;
-        // The other session may have chosen its servers long before this one arrived, so retry after an early error.
+        // The session that is opening the first connection may have chosen its servers long before this session
+        // arrived. So if its attempt fails soon, try again.
         let retry_until = pool.now().after(pool.routing.targets().connection_wait() / 2);
         for is_first_wait in [true, false] {
             let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());

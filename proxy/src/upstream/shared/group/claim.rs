@@ -1,4 +1,4 @@
-//! Takes a connection out of a group, for a logged-in session that needs one of its own.
+//! Takes a connection away from a group of sessions that share it, for a logged-in session that needs one of its own.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -9,7 +9,8 @@ use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// Another client may be between two pages on the connection, for any length of time.
+/// The time limit for waiting to take over a shared connection. Another client may be between two pages of a search on
+/// it, for any length of time.
 const MAX_CLAIM_WAIT: Duration = Duration::from_secs(5);
 
 impl Group {
@@ -54,8 +55,8 @@ impl Group {
             let is_here = shared.leads_to(&queue.server.borrow());
             others().any(|other| other.bound >= queue.login && (!is_here || other.leads_to(&shared.target)))
         };
-        // A claimed connection does not translate message IDs, so a late answer to another client could be mistaken for
-        // an answer to the claiming session.
+        // A connection that one session has taken for itself does not translate message IDs, so a late answer to
+        // another client could be mistaken for an answer to that session.
         !shared.expects_strays()
             && self
                 .queues

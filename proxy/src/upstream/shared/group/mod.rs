@@ -51,7 +51,7 @@ impl Limits {
     }
 }
 
-/// The resources of a worker that all its groups use.
+/// The resources of a worker that all its groups of connection-sharing sessions use.
 pub struct Resources {
     pub pool: Rc<Pool>,
     pub limits: Cell<Limits>,
@@ -66,7 +66,7 @@ impl Resources {
         Rc::new(Self { pool, limits: Cell::new(limits), last_serial: Cell::new(0), backlog: Rc::default(), buffer })
     }
 
-    /// Wipes the answers that have been passed on from memory.
+    /// Erases from memory the answers that have been passed on to clients.
     pub fn wipe(&self) {
         self.buffer.borrow_mut().fill(0);
         self.backlog.free_spare_buffers();
@@ -80,9 +80,9 @@ impl Resources {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The group opens connections as it needs them.
+    /// A group of anonymous sessions. It opens connections as it needs them.
     Anonymous,
-    /// The group has only the connections on which its sessions have logged in.
+    /// A group of logged-in sessions. It has only the connections on which its sessions have logged in.
     LoggedIn,
 }
 
@@ -97,10 +97,10 @@ pub struct Group {
     queues: RefCell<BTreeMap<Serial, Rc<ChannelQueue>>>,
     /// The newest first.
     connections: RefCell<Vec<Rc<SharedConnection>>>,
-    /// The sessions that wait for a paging place.
+    /// The sessions that wait for their turn to run paged searches on one of the shared connections.
     pagers: RefCell<VecDeque<Rc<ChannelQueue>>>,
     opening: anonymous::Opening,
-    /// True if the last sweep has found a connection that must leave its server.
+    /// True if the last periodic check found a shared connection whose sessions must move to another server.
     was_leaving: Cell<bool>,
 }
 
@@ -201,21 +201,23 @@ impl Group {
             .cloned()
     }
 
-    /// Retires the oldest connection to `server` in favour of a newer connection, and returns its slot.
+    /// Stops using the oldest shared connection to `server` in favor of a newer one. Returns the old connection's slot,
+    /// which is the permission to keep a connection.
     pub fn make_way(&self, newer: Serial, server: &Target) -> Option<SessionSlot> {
         let connections = self.connections.borrow();
         let oldest = connections
             .iter()
             .rfind(|shared| shared.is_serving() && shared.leads_to(server) && shared.bound < newer)?;
-        // A connection that stays in use without a slot would take a connection that is reserved for binds.
+        // A connection with a paged search stays in use, so it must keep its slot (the permission to keep a
+        // connection). Otherwise, it would use up one of the connections that are reserved for binds.
         if matches!(*oldest.paging.borrow(), PagingPlace::Taken(..)) {
             return None;
         }
         oldest.take_slot().inspect(|_| oldest.role.set(Role::Retiring))
     }
 
-    /// Retires the connections that the group does not need, gives them back when they are unused, and serves the sessions that
-    /// wait for a paging place.
+    /// Stops sending requests on the shared connections that the sessions do not need, and returns them to the pool
+    /// when they are unused. Also serves the sessions that wait for their turn to run paged searches.
     pub fn tidy(&self) {
         let connections = self.connections.borrow().clone();
         for (place, shared) in connections.iter().enumerate() {
@@ -256,7 +258,7 @@ impl Group {
             shared.is_wanted.set(self.wants(&shared.target, &shared.address));
             let max_idle = pool.routing.targets().policy.idle_timeout_seconds.duration();
             if self.kind == Kind::Anonymous && shared.is_serving() && shared.is_due_for_probe(pool.now()) {
-                // The pool probes the connection before its next use.
+                // Return the connection to the pool, which probes it before its next use.
                 shared.role.set(Role::Retiring);
             }
             shared.sweep(pool.now(), self.resources.limits.get().in_flight, max_idle);
@@ -283,7 +285,7 @@ impl Group {
             has_left = true;
         }
         self.tidy();
-        // A session that was still at work during the last sweep may have lost its connection since.
+        // A session that was still busy during the last periodic check may have lost its connection since.
         if self.was_leaving.replace(has_left) || has_left {
             self.dismiss_stranded();
         }

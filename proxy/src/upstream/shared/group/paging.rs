@@ -10,22 +10,25 @@ use crate::directory_server::target::route::{Progress, Standing};
 use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
-/// A client that does not ask for the next page within this time loses its place, if the place or its connection is needed.
+/// A client that does not ask for the next page within this time loses its right to run paged searches on a shared
+/// connection, if another session needs that right or the connection.
 pub const NEXT_PAGE_TIMEOUT: Duration = Progress::TIMEOUT;
 
 impl Group {
-    /// Queues a session for a paging place. The session is woken when it gets one, or when it has no connection left.
+    /// Queues a session for the right to run paged searches on a shared connection. The session is woken when it gets
+    /// that right, or when it has no connection left.
     pub fn start_paging(&self, queue: &Rc<ChannelQueue>) {
         self.pagers.borrow_mut().push_back(queue.clone());
         self.serve_pagers();
     }
 
-    /// Returns the connection whose paging place the session holds.
+    /// Returns the shared connection on which the session has the right to run paged searches.
     pub fn paged_by(&self, queue: &ChannelQueue) -> Option<Rc<SharedConnection>> {
         self.connections.borrow().iter().find(|shared| shared.is_paged_by(queue)).cloned()
     }
 
-    /// Frees the paging place of a session, or takes it out of the queue.
+    /// Releases a session's right to run paged searches on a shared connection, or removes the session from the queue
+    /// for that right.
     pub fn stop_paging(&self, queue: &ChannelQueue) {
         match self.paged_by(queue) {
             Some(shared) => shared.vacate_paging_place(),
@@ -57,7 +60,8 @@ impl Group {
         }
     }
 
-    /// Returns true if a paged search still holds this connection after the deadline at its removed server.
+    /// Returns true if this connection's server was removed from the configuration, and a paged search still holds the
+    /// connection after the deadline for finishing.
     pub(super) fn is_overdue(&self, shared: &SharedConnection) -> bool {
         let standing = shared.route.as_ref().map(|route| route.standing());
         let Some(Standing::Retired { since: _, finish_by: Some(deadline) }) = standing else { return false };

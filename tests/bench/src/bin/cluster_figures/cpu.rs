@@ -29,7 +29,7 @@ impl Account {
         self.by_name_since(earlier).into_values().sum()
     }
 
-    /// Returns the same, by thread name.
+    /// Returns the seconds of CPU that the proxies have used since `earlier`, by thread name.
     pub(crate) fn by_name_since(&self, earlier: &Self) -> BTreeMap<String, f64> {
         let main = u64::from(std::process::id());
         let proxies = self.0.iter().filter(|(id, (name, _))| **id != main && !name.starts_with(MEASURING));

@@ -72,7 +72,8 @@ impl Fleet {
     /// Starts a member that looks for peers at these addresses. Does not wait until it has joined.
     pub(crate) fn launch(&mut self, member: usize, others: &[SocketAddr]) -> Result<()> {
         let config = self.cluster.member(member).named(&format!("node-{member}")).with_seeds(others);
-        // With a port to close, each member would probe the absent directory twice a second, and never be idle.
+        // Set `whenDown: Answer`. If the listener's port were closed while the directory is down, each member would
+        // probe the absent directory twice a second, and never be idle.
         let text = format!(
             "listeners:\n- {{name: bench, address: \"127.0.0.1:0\", whenDown: Answer}}\n\
              upstreams:\n- {{name: nobody, host: \"127.0.0.1\", port: 1}}\n\

@@ -34,7 +34,8 @@ pub(crate) fn with_many_entries() -> Result<()> {
     let by_name: Vec<String> = by_name.iter().map(|(name, each)| format!("{name} {:.3}", share(*each))).collect();
     let octets = (fleet.running().map(sent).sum::<f64>() - octets) / seconds / POD_COUNT as f64;
     let seen = format!("{POD_COUNT} nodes in one process for {seconds} s, by thread: {}", by_name.join(", "));
-    // In a profile, about half of this is spent visiting the entries, to expire them and to compare them with peers.
+    // In a profile, about half of this CPU time is spent visiting the entries, to expire them and to compare them with
+    // peers.
     figure("idle with 100,000 entries on 5, % of a core per node", Target::AtMost(0.5), cpu, &seen);
     let seen = "before TLS, as bindproxy_cluster_bytes_total counts".to_owned();
     figure("idle with 100,000 entries on 5, octets/s per node", Target::AtMost(2_000.0), octets, &seen);

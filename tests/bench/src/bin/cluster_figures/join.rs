@@ -8,7 +8,7 @@ use super::cpu::resident;
 use super::fleet::{Fleet, attempt, handle, live, now, sent, until};
 use super::report::{Target, figure};
 
-/// More than the entries, because names are not spread evenly over the shards.
+/// The cache's capacity. It is larger than the number of entries, because names are not spread evenly over the shards.
 const ROOM: u32 = 1_200_000;
 
 /// Measures joining a member that holds 100,000 entries, and one that holds 1,000,000.

@@ -12,7 +12,8 @@ use super::report::{Target, figure, quantile};
 
 const ASKED: usize = 3_000;
 
-/// Requests leases one after the other, in a cluster of five.
+/// In a cluster of five, repeatedly asks the coordinating member for permission to forward a bind (a lease), one
+/// request at a time.
 pub(crate) fn granted_elsewhere() -> Result<()> {
     let fleet = Fleet::start(5, 1_000_000)?;
     let server = fleet.member(0)?;

@@ -109,7 +109,8 @@ fn pour(fleet: &Fleet, rate: u64, seconds: u64) -> Result<Flood> {
                 open.retain(|(since, writer, credential)| {
                     let mut others = servers.iter().enumerate().filter(|(member, _)| member != writer);
                     let everywhere = others.all(|(_, server)| knows(server, credential));
-                    // Give up on lost entries. The number of entries held shows them.
+                    // Stop waiting for an entry after 20 seconds. Lost entries show up in the number of entries that
+                    // the members hold.
                     let over = everywhere || since.elapsed() > Duration::from_secs(20);
                     if over {
                         times.push(since.elapsed().as_secs_f64() * 1e3);

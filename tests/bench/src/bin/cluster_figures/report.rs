@@ -1,8 +1,8 @@
-//! Prints figures.
+//! Prints the measured values.
 
 use serde::Serialize;
 
-/// The target of a figure.
+/// The bound that a measured value should meet.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Target {

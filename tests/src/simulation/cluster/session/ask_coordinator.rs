@@ -1,4 +1,5 @@
-//! Sessions that ask the coordinator of their name for a lease, by the rules of the product's [`AskCoordinator`].
+//! Sessions that ask their name's coordinating member for a lease (permission to forward the bind), by the rules of the
+//! real [`AskCoordinator`].
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub(in super::super) struct Asking {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Question {
     Unanswered,
-    /// The coordinator has replied that an identical bind is in flight.
+    /// The coordinating member has replied that an identical bind is in flight.
     ToldToWait,
     Closed,
 }
@@ -35,7 +36,7 @@ impl World {
         self.ask(slot, Asking { session, rules, question: Question::Closed })
     }
 
-    /// The coordinator has replied.
+    /// Handles the coordinating member's reply to a request for permission to forward a bind.
     pub(in super::super) fn permit(&mut self, slot: usize, ask: AskId, permission: Permission) -> Result<(), String> {
         self.note_at(slot, || format!("ask {}: {permission:?}", ask.0));
         let Some(mut asking) = self.process_mut(slot)?.asking.remove(&ask) else { return Ok(()) };
@@ -53,7 +54,7 @@ impl World {
         self.follow_rules(slot, ask, asking, next)
     }
 
-    /// Handles a possible timeout of the coordinator's reply.
+    /// Handles a possible timeout of the coordinating member's reply.
     pub(in super::super) fn deadline(&mut self, slot: usize, ask: AskId) -> Result<(), String> {
         let now = self.process_time();
         let all = &mut self.process_mut(slot)?.asking;
@@ -66,7 +67,8 @@ impl World {
         self.follow_rules(slot, ask, asking, next)
     }
 
-    /// Asks again, once the retry delay after a coordinator could not answer has elapsed.
+    /// Asks for permission to forward the bind again. Called when the retry delay has elapsed after a coordinating
+    /// member could not answer.
     pub(in super::super) fn ask_again(&mut self, slot: usize, ask: AskId) -> Result<(), String> {
         let now = self.process_time();
         let Some(mut asking) = self.process_mut(slot)?.asking.remove(&ask) else { return Ok(()) };

@@ -12,7 +12,8 @@ use super::super::process::{Moment, Waiter};
 use super::super::world::World;
 use super::{HeldLease, REQUEST_TIMEOUT, Session};
 
-/// A waiter in the store. It stays there until it is released, even if its session has given up.
+/// A bind that waits in the negative cache for an identical one. It stays there until it is released, even if its
+/// session has given up.
 pub(in super::super) struct Parked {
     pub(super) pair: Pair,
     pub(super) session: Option<Session>,
@@ -59,7 +60,8 @@ impl World {
         self.advance(slot, session, StepResult::Released(Some(release)))
     }
 
-    /// Gives a lease back that was meant for a session which has ended, as the product's gate does.
+    /// Returns a lease (permission to forward a bind) that was meant for a session which has ended, as the real proxy
+    /// does.
     fn pass_turn_on(&mut self, slot: usize, pair: Pair, release: Release) -> Result<(), String> {
         let Release::Forward(lease) = release else { return Ok(()) };
         let is_shared = lease.is_shared();

@@ -1,4 +1,4 @@
-//! Reports what sessions do to the models. An error names the invariant that was violated.
+//! Reports what sessions do to the reference models, which check it. An error names the invariant that was violated.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -17,19 +17,19 @@ use super::{HeldLease, REQUEST_TIMEOUT, Session};
 
 /// The longest that a process hangs. A stalled connection is closed sooner than that.
 const LONGEST_HOLD: Micros = 13 * SECOND;
-/// The longest time that a bind can take: it waits for an identical bind, the coordinator, one more identical bind, and
-/// the directory.
+/// The longest time that a bind can take: it waits for an identical bind, the coordinating member, one more identical
+/// bind, and the directory.
 const LONGEST_BIND: Micros = 4 * REQUEST_TIMEOUT;
 
 #[derive(Clone, Copy)]
 pub(super) struct EndedAttempt {
     sent: Micros,
-    /// `None` without an answer.
+    /// The kind of answer that the directory gave. `None` if it gave none.
     class: Option<VerdictClass>,
 }
 
 impl World {
-    /// A bind is answered from the store at once.
+    /// Checks a bind that is answered from the negative cache at once.
     pub(super) fn check_remembered(&mut self, slot: usize, id: u64, pair: Pair, code: u32) -> Result<(), String> {
         let run = self.process(slot)?.run;
         self.note_at(slot, || format!("session {id} is told {code} from the store"));
@@ -68,8 +68,8 @@ impl World {
             exact.begins(id, exact_model::Attempt::new(pair, now, is_shared))?;
         }
         let process = self.process(slot)?;
-        // A bind that waited through a key rotation is filed under the old key, so new binds do not find it and cannot
-        // wait for it.
+        // A bind that waited through a key rotation is indexed under the old hashing key, so new binds do not find it
+        // and cannot wait for it.
         let is_by_this_key =
             session.flow.credential().name == process.cache.hasher().name_key(spelling(pair.0, true).as_bytes());
         let attempt = Attempt {
@@ -92,7 +92,7 @@ impl World {
         self.model.begins(id, attempt, |other| together.get(&other).copied())
     }
 
-    /// An attempt has ended, and the store has reported these `effects`.
+    /// Checks the `effects` that the negative cache has reported at the end of a forwarded bind.
     pub(super) fn check_learned(
         &mut self,
         slot: usize,
@@ -111,7 +111,7 @@ impl World {
                     return Err(format!("attempt {id} began at {started:?}, but its failure has the {stamp:?}"));
                 }
                 StoreEffect::Learned { ttl, level, .. } => noticed.learned = Some((*ttl, *level)),
-                // During a key rotation there is one such effect for each key.
+                // During a key rotation, there is one `Succeeded` effect for each hashing key.
                 StoreEffect::Succeeded { replicate, .. } => noticed.told &= *replicate,
                 StoreEffect::NotRecorded { reason: NotRecorded::Late, .. } => noticed.late = true,
                 StoreEffect::NotRecorded { reason, .. } => return Err(format!("{pair:?} is not recorded: {reason:?}")),
@@ -135,8 +135,8 @@ impl World {
             self.tell(slot, fact);
         }
         if side_effects.others_purged {
-            // The purge invalidates the attempts that began no later than the one in which the last known-good password
-            // failed.
+            // The failure of the last known-good password clears the failures of other attempts that began no later
+            // than its own.
             let (name, except, known) = (Some(pair.0), Some(password(pair)), BTreeMap::from([(run, now)]));
             let what = "the last good password failed after that";
             let fact =
@@ -146,7 +146,7 @@ impl World {
         Ok(EndedAttempt { sent: began, class })
     }
 
-    /// A bind was looked up, with these `effects`.
+    /// Checks whether a cache lookup with these `effects` was allowed to grant a rejected password an extra attempt.
     pub(super) fn check_extra_try(&mut self, slot: usize, pair: Pair, effects: &[StoreEffect]) -> Result<(), String> {
         let tick = self.tick(slot);
         if !grants_extra_try(effects, tick) {
@@ -166,7 +166,8 @@ impl World {
         self.exact_model.as_mut().map_or(Ok(()), |exact| exact.extra_try(pair, tick))
     }
 
-    /// The binds that waited for a bind with `pair` are released. `attempt` is set if that bind reached the directory.
+    /// The binds that waited for a bind with the name and password `pair` are released. `attempt` is set if that bind
+    /// reached the directory.
     pub(super) fn check_released(
         &self,
         slot: usize,
@@ -203,8 +204,8 @@ impl World {
         self.check_ended(slot, session, format_args!("is told {code} after waiting"))?;
         let (pair, now) = (session.pair, self.now);
         match &self.exact_model {
-            // The session already had the lease, so it did not wait for another bind, and the answer must come from the
-            // cache.
+            // The session already had the lease (permission to forward the bind), so it did not wait for another bind,
+            // and the answer must come from the cache.
             Some(exact) if session.lease.is_some() => exact.told_from_store(pair, self.tick(slot))?,
             Some(exact) => exact.told_wrong(pair)?,
             None => {}
@@ -228,7 +229,7 @@ impl World {
         }
     }
 
-    /// A session is over, in one way or another.
+    /// Checks a session that has ended, whatever its outcome.
     pub(super) fn check_ended(&mut self, slot: usize, session: &Session, how: impl Display) -> Result<(), String> {
         let (id, took) = (session.id, self.now - session.began);
         self.note_at(slot, || format!("session {id} {how}"));
@@ -242,8 +243,8 @@ impl World {
     }
 }
 
-/// Returns whether the lookup granted an extra attempt, which shows as a failure that expires exactly at the time of
-/// the lookup.
+/// Returns whether a cache lookup granted a rejected password an extra attempt. That shows as a cached failure that
+/// expires exactly at the time of the lookup.
 pub(super) fn grants_extra_try(effects: &[StoreEffect], now: Tick) -> bool {
     let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == now);
     effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact)))

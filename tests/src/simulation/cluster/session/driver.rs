@@ -1,4 +1,4 @@
-//! The flow's view of a process and of the bind being served.
+//! Gives the real bind decision logic (`Flow`) access to a simulated process and to the bind being served.
 
 use bindproxy_core::cluster::coordinators::Coordinator;
 use bindproxy_core::decision::Accounts;
@@ -45,7 +45,7 @@ impl Presented<'_> {
 
 impl Driver for Presented<'_> {
     type Waiter = Waiter;
-    /// The waiter has the number of its session, which is enough to find it.
+    /// No ticket is needed: a waiting bind has the number of its session, which is enough to find it.
     type Ticket = ();
 
     fn cache(&self) -> &BindCache<Waiter> {
@@ -86,8 +86,8 @@ impl World {
 }
 
 impl Process {
-    /// Returns whether a bind would be answered from the store at `now`, or `None` if it gets an extra try. Only for a
-    /// process at which no bind is under way.
+    /// Returns whether a bind would be rejected from the negative cache at `now`, or `None` if its cached failure gets
+    /// an extra attempt. Only for a process at which no bind is under way.
     pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> Option<bool> {
         let (bind, mut out) = (Bind::new(pair), Output::default());
         let driver = Presented { process: self, session: 0, bind: &bind, now, asks_coordinators: false };

@@ -96,7 +96,7 @@ impl World {
         let Step::PassAnswer(bind_outcome) = step else {
             return Err(format!("the answer to attempt {attempt} is not passed on: {step:?}"));
         };
-        // The models must know the outcome before the binds that waited for it go on.
+        // The reference models must know the outcome of this bind before the identical binds that waited for it go on.
         let ended = self.check_learned(slot, attempt, bind_outcome.answer.map(|(_, class)| class), &out.effects)?;
         self.pass_on(slot, &mut session, out, Some(ended))?;
         self.check_ended(slot, &session, "passes the directory's answer on")

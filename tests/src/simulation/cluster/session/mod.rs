@@ -32,13 +32,14 @@ pub(super) struct Session {
     bind: Bind,
     flow: Box<Flow>,
     began: Micros,
-    /// `None` while the session waits for an identical bind at its own process.
+    /// The permission to forward the bind. `None` while the session waits for an identical bind at its own process.
     lease: Option<HeldLease>,
-    /// Set if the coordinator of the name waits for the outcome.
+    /// Set if the name's coordinating member has permitted this bind, and waits for its outcome.
     granted: Option<AskId>,
 }
 
-/// What the models need to know about the lease, which is private to the flow.
+/// What the reference models need to know about a lease (permission to forward a bind). The real lease is private to
+/// `Flow`.
 #[derive(Clone, Copy)]
 struct HeldLease {
     since: Moment,
@@ -71,7 +72,7 @@ impl World {
         }
     }
 
-    /// Tells the flow the result of a wait, and performs its next step.
+    /// Tells the session's `Flow` the result of a wait, and performs the next step that it asks for.
     fn advance(&mut self, slot: usize, mut session: Session, happened: StepResult) -> Result<(), String> {
         let (step, out) = self.next_step(slot, &mut session, happened)?;
         self.perform(slot, session, step, out)
@@ -119,7 +120,8 @@ impl World {
         self.check_ended(slot, &session, "has lost its client")
     }
 
-    /// Passes on the flow's output. `attempt` is set if the session has been to the directory.
+    /// Passes on the output of the session's `Flow`. `attempt` is set if the session has forwarded its bind to the
+    /// directory.
     fn pass_on(
         &mut self,
         slot: usize,

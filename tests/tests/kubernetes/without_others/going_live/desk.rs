@@ -42,7 +42,8 @@ impl Desk {
         Self { page, home, earlier_clone: Scratch::new("clone") }
     }
 
-    /// Makes `~/bindproxy` what the guide needs of a clone after `make images`, with a version that ends in [`EARLIER`].
+    /// Fills `~/bindproxy` with what the guide needs from a clone after `make images`. Its version number ends in
+    /// [`EARLIER`].
     pub(super) fn check_out_earlier(&self) {
         let clone = &self.earlier_clone;
         let mut copy = Command::new("cp");
@@ -56,7 +57,7 @@ impl Desk {
         symlink(clone.path(), self.clone_folder()).expect("link the clone");
     }
 
-    /// Makes `~/bindproxy` this checkout.
+    /// Switches `~/bindproxy` to the current checkout of the repository.
     pub(super) fn check_out_present(&self) {
         fs::remove_file(self.clone_folder()).expect("unlink the clone");
         symlink(repository(), self.clone_folder()).expect("link the clone");
@@ -66,12 +67,12 @@ impl Desk {
         self.home.join("bindproxy")
     }
 
-    /// Types the block of commands that contains `part`, and returns its output.
+    /// Runs the guide's block of commands that contains `part`, and returns its output.
     pub(super) fn run(&self, part: &str) -> String {
         self.shell(&self.page.take("sh", part))
     }
 
-    /// Types the commands of the `console` block that contains `part`. Each must print what the page shows.
+    /// Runs the commands of the guide's `console` block that contains `part`. Each must print what the guide shows.
     pub(super) fn compare(&self, part: &str) {
         let block = format!("\n{}", self.page.take("console", part));
         for step in block.split("\n$ ").skip(1) {
@@ -81,7 +82,7 @@ impl Desk {
         }
     }
 
-    /// Changes `corp.yaml` by the `diff` block that contains `part`, and applies it.
+    /// Edits `corp.yaml` according to the guide's `diff` block that contains `part`, and applies the file.
     pub(super) fn edit(&self, part: &str) {
         self.home.write("corp.yaml", page::patched(&self.read("corp.yaml"), &self.page.take("diff", part)));
         self.apply();
@@ -91,7 +92,7 @@ impl Desk {
         self.run("-f corp.yaml");
     }
 
-    /// Runs the `kubectl port-forward` that contains `part` until the result is dropped.
+    /// Runs the guide's `kubectl port-forward` that contains `part` until the result is dropped.
     pub(super) fn tunnel(&self, part: &str) -> Process {
         let log = self.home.write("tunnel.log", "");
         let mut tunnel = Process::start("port-forward", &mut self.bash(&self.page.take("sh", part)), &log);

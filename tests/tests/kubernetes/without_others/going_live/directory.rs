@@ -1,4 +1,4 @@
-//! The directory's side, for which the guide links to the page that prepares OpenLDAP.
+//! Sets up the directory server, for which the going-live guide links to the page on preparing OpenLDAP.
 
 use bindproxy_tests::front;
 use bindproxy_tests::kubernetes::Upstream;

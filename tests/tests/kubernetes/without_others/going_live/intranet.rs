@@ -48,7 +48,7 @@ pub(crate) fn log_in(pods: &[String], login: &str, password: &str) -> Vec<String
 /// Lets Alice log in at all pods while `change` runs, and returns the statuses. No login is retried.
 pub(crate) fn logins_during(pods: &[String], change: impl FnOnce()) -> Vec<String> {
     std::thread::scope(|scope| {
-        // A panic drops the sender too, and so ends the logins.
+        // A panic in `change` drops this sender, which stops the login thread just as a normal return does.
         let (running, ended) = mpsc::channel::<()>();
         let alice = scope.spawn(move || {
             let mut statuses = log_in(pods, "alice", PASSWORD);

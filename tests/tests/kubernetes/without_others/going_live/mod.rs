@@ -1,4 +1,4 @@
-//! Types the commands of docs/going-live-kubernetes.md, at a real slapd, with three pods of Apache and a Prometheus.
+//! Runs the commands of docs/going-live-kubernetes.md against a real slapd, with three Apache pods and a Prometheus.
 //!
 //! An update needs two versions. So the test starts with this build under another version number, and applies the
 //! guide's update as soon as the application uses the proxy.
@@ -34,7 +34,7 @@ const REGISTRY: &str = "registry.example.org";
     any(not(e2e_full), lacks = "own_cluster"),
     ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
-fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() {
+fn the_going_live_guide_works_from_building_images_through_an_update_to_soft_lockout_and_back() {
     let own = cluster().own();
     alone_with_namespace("going-live", |namespace| {
         let directory = directory::start();
@@ -52,13 +52,13 @@ fn the_guide_leads_from_images_through_an_update_to_the_soft_lockout_and_back() 
                 ("-n mail ", format!("-n {name} ")),
                 (".mail.svc", format!(".{name}.svc")),
                 ("[mail, ", format!("[{name}, ")),
-                // A new path for each run, because nodes keep the image of a tag that they have.
+                // Use a new image path for each run, because nodes do not pull a tag again once they have it.
                 ("registry.example.org/ldap", format!("{REGISTRY}/{name}")),
                 ("docker://registry.example.org", format!("docker://{}", registry.address())),
                 ("ldap1.example.org, port: 636", format!("{HOST}, port: {port}")),
                 ("ldap1.example.org:636", format!("{HOST}:{port}")),
                 ("https://intranet.example.org", intranet),
-                // The CRD is there from the suite's own release, and other tests have patched it.
+                // The CRD already exists from the test suite's own Helm release, and other tests have patched it.
                 ("--create-namespace", "--create-namespace --force-conflicts".to_owned()),
             ],
         );
@@ -117,7 +117,7 @@ impl Guide<'_> {
         desk.page.take("sh", "cargo install");
         desk.check_out_earlier();
         desk.run("skopeo copy");
-        // The chart would leave the CRD alone while it belongs to the suite's release.
+        // The chart would leave the CRD alone while it belongs to the test suite's Helm release.
         must(&["annotate", "crd", "bindproxies.bindproxy.io", "--overwrite", "meta.helm.sh/release-name=bindproxy"]);
         desk.run("helm install");
     }
@@ -202,7 +202,7 @@ impl Guide<'_> {
         let (_, token) = form.split_once("name=\"token\" value=\"").expect("a form to sign in");
         let (token, _) = token.split_once('"').expect("the end of the token");
 
-        // The rest goes to the Service, as from an Ingress.
+        // The remaining requests go directly to the status page's Service, as they would from an Ingress.
         let service = self.namespace.must(&["get", "service", "corp-status", "-o", "jsonpath={.spec.clusterIP}"]);
         let curl = format!("{curl} --connect-to ::{service}:443");
         let fields = format!("--data-urlencode 'token={token}' -d name=hanna -d password={PASSWORD}");
@@ -240,7 +240,8 @@ impl Guide<'_> {
         assert_eq!(intranet::log_in(&intranet::pods(self.namespace), "lockout-test", "old-password"), ["401"; 3]);
     }
 
-    /// Expects one failure, unless a busy machine delays an account read or the gossip, as the page says.
+    /// Expects one failed bind in the directory. As the guide says, there may be more if a busy machine delays an
+    /// account read or the gossip.
     fn expect_protected(&self) {
         let failures = self.failures();
         println!("slapd has counted {failures} of the old password's binds");

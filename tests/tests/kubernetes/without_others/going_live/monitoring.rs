@@ -1,4 +1,4 @@
-//! Step 6 of the guide.
+//! Step 6 of the going-live guide: monitoring.
 
 use serde_json::{Value, json};
 
@@ -12,7 +12,8 @@ use bindproxy_tests::scratch::Scratch;
 
 use super::desk::Desk;
 
-/// Selects the objects as kube-prometheus-stack does.
+/// Follows the guide's monitoring step for the Prometheus operator, and selects the monitoring objects as
+/// kube-prometheus-stack does.
 pub(super) fn with_the_prometheus_operator(desk: &Desk, namespace: &Namespace) {
     desk.run("cat >>values.yaml");
     desk.edit("+  monitoring:");
@@ -24,8 +25,8 @@ pub(super) fn with_the_prometheus_operator(desk: &Desk, namespace: &Namespace) {
     assert_eq!(selected(namespace.name()), "PodMonitor");
 }
 
-/// Starts a Prometheus with the page's entries. Debian builds it without `kubernetes_sd_configs`, so files list all pods
-/// of the namespaces that the page names there, with the same labels.
+/// Starts a Prometheus with the guide's scrape configuration. Debian builds Prometheus without `kubernetes_sd_configs`,
+/// so target files replace it. They list all pods of the namespaces that the guide names, with the same labels.
 pub(super) fn start_prometheus(desk: &Desk) -> Prometheus {
     desk.run(">bindproxy-alerts.yaml");
     let files = Scratch::new("prometheus");

@@ -1,4 +1,4 @@
-//! How the API server admits labeled and patched pods. None of them runs.
+//! How the API server admits pods that get their sidecar through a label or through a patch. None of the pods runs.
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ use crate::without_others::going_live::page::Page;
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn with_failure_policy_ignore_only_an_exposed_sidecar_is_rejected() {
+fn with_failure_policy_ignore_only_a_sidecar_on_the_host_network_is_rejected() {
     with_namespace("sidecars-ignore", |namespace| {
         namespace.must(&["label", "--overwrite", "namespace", namespace.name(), PRIVILEGED]);
         let _policy = inject_wiki(namespace, "Ignore");
@@ -38,7 +38,7 @@ fn with_failure_policy_ignore_only_an_exposed_sidecar_is_rejected() {
 
 #[test]
 #[cfg_attr(lacks = "injection", ignore = "needs a cluster that can inject sidecars")]
-fn a_labeled_pod_keeps_its_pull_secrets_and_its_class_and_can_disable_the_pre_stop_delay() {
+fn a_pod_labeled_for_injection_keeps_its_pull_secrets_and_qos_class_and_can_disable_the_pre_stop_delay() {
     with_namespace("sidecars-admission", |namespace| {
         let _policy = inject_wiki(namespace, "Fail");
         let mut pod = labeled();
@@ -64,7 +64,7 @@ fn a_labeled_pod_keeps_its_pull_secrets_and_its_class_and_can_disable_the_pre_st
 }
 
 #[test]
-fn a_patched_pod_has_the_pull_secrets_of_its_service_account_and_of_the_sidecar() {
+fn a_pod_patched_by_inject_has_the_pull_secrets_of_its_service_account_and_of_the_sidecar() {
     with_namespace("sidecars-pull", |namespace| {
         private_bind_proxy(namespace);
         let secrets = json!([{"name": "own"}]);
@@ -110,7 +110,7 @@ fn inject_wiki(namespace: &Namespace, failure_policy: &str) -> Policy {
     policy
 }
 
-/// Returns a pod as a Deployment creates it.
+/// Returns a pod with the sidecar injection label, as a Deployment creates it.
 fn labeled() -> Value {
     let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "wiki-1", "uid": "1"});
     let metadata = json!({"name": "dry", "labels": {"bindproxy.io/sidecar": "wiki"}, "ownerReferences": [owner]});

@@ -1,4 +1,4 @@
-//! Both ways to get and renew the members' certificate.
+//! The two ways to obtain and renew the certificate with which sidecars authenticate as cluster members.
 
 use serde_json::json;
 
@@ -19,7 +19,8 @@ pub(super) fn renew(wiki: &Wiki<'_>) {
         .until("the new certificate", PATIENCE, || (pod.metric(END, &[("role", "cluster")]) < before).then_some(()));
 }
 
-/// The cluster has cert-manager's definition of a Certificate but not its controllers, so the test writes their Secret.
+/// The cluster has cert-manager's Certificate CRD but not its controllers, so the test writes the Secret that they
+/// would write.
 #[test]
 #[cfg_attr(
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),

@@ -34,7 +34,7 @@ fn an_old_password_costs_one_failure_through_a_rollout_and_an_eviction_of_the_on
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn sidecars_added_by_the_label_behave_as_the_manual_guarantees() {
+fn sidecars_added_by_the_injection_label_behave_as_the_manual_guarantees() {
     alone_with_namespace("sidecars-label", |namespace| {
         let _policy = policy(namespace, injection::version().expect("a cluster that injects"));
         let wiki = follow_the_page(Wiki::new(namespace, Setup::Label));
@@ -62,7 +62,7 @@ pub(super) const PRIVILEGED: &str = "pod-security.kubernetes.io/enforce=privileg
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn sidecars_added_by_the_patch_behave_as_the_manual_guarantees() {
+fn sidecars_added_by_the_inject_commands_patch_behave_as_the_manual_guarantees() {
     alone_with_namespace("sidecars-patch", |namespace| {
         let wiki = follow_the_page(Wiki::new(namespace, Setup::Inject));
         run_a_job(&wiki);
@@ -157,7 +157,7 @@ fn a_bad_rollout_stops(wiki: &Wiki<'_>, mistake: &str, correction: &str, cause: 
     proxies.condition("Ready", "True");
 }
 
-/// Types the command that a condition recommends.
+/// Runs the command that the message of a status condition recommends.
 fn run_remedy(wiki: &Wiki<'_>, message: &str) {
     wiki.follow_advice(message);
     wiki.wait_until_whole(INTRODUCED_WITHIN);

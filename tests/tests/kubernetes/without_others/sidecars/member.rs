@@ -1,4 +1,4 @@
-//! The operator's member keeps the cache while no sidecar runs.
+//! The operator runs one extra cluster member beside the sidecars, which keeps the cache while no sidecar runs.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::{figures, with_namespace};
@@ -28,7 +28,7 @@ fn start(wiki: &mut Wiki<'_>) {
 
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn an_old_password_causes_one_failure_in_five_recreate_starts() {
+fn an_old_password_fails_only_once_over_five_starts_of_a_pod_with_the_recreate_strategy() {
     with_namespace("sidecars-recreate", |namespace| {
         let mut wiki = Wiki::new(namespace, Setup::Inject);
         start(&mut wiki);
@@ -51,7 +51,7 @@ fn an_old_password_causes_one_failure_in_five_recreate_starts() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "needs our own cluster: make e2e-full")]
-fn an_operator_member_that_cannot_run_is_reported_and_the_application_still_works() {
+fn an_operator_managed_cluster_member_that_cannot_run_is_reported_and_the_application_still_works() {
     with_namespace("sidecars-no-member", |namespace| {
         namespace.quota("pods", 1);
         let mut wiki = Wiki::new(namespace, Setup::Inject);

@@ -1,4 +1,4 @@
-//! The page's table of mistakes.
+//! Tests the table of mistakes in docs/sidecar.md.
 
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
 use bindproxy_tests::kubernetes::with_namespace;

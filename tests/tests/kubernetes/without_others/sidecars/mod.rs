@@ -1,4 +1,5 @@
-//! Types the commands of docs/sidecar.md, at a real slapd, with Apache as the application, behind a DNS cache of 30 s.
+//! Runs the commands of docs/sidecar.md against a real slapd, with Apache as the application, behind a DNS cache of 30
+//! s.
 
 mod admission;
 mod certificates;
@@ -27,7 +28,7 @@ use super::going_live::directory::PASSWORD;
 use super::going_live::intranet::{log_in, logins_during};
 use crate::sidecar::Policy;
 
-/// The first pods may have to wait until a cached answer has expired.
+/// The first pods may not find each other until a cached DNS answer has expired.
 const FIRST_MEETING_WITHIN: Duration = Duration::from_secs(45);
 
 const ROLLOUT: &str = "kubectl rollout restart deployment/wiki";
@@ -70,7 +71,7 @@ fn follow_the_page(mut wiki: Wiki<'_>) {
     ask_as_the_help_desk(&wiki);
 }
 
-/// Sends a wrong password to each of `urls`, and returns their number.
+/// Sends a wrong password to each of `urls`, and returns the number of attempts.
 fn refused(urls: &[String], login: &str, password: &str) -> usize {
     assert_eq!(log_in(urls, login, password), vec!["401"; urls.len()]);
     urls.len()
@@ -87,7 +88,8 @@ fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
     let counted_since = start_of(&wiki.ask("report"));
     let slapd = &wiki.directory.slapd;
     let hanna = Slapd::dn("hanna");
-    // On a busy machine a lease can time out, so the other pods first learn the failure by gossip.
+    // Try one pod first, so that the others learn the failure by gossip. On a busy machine, their requests to the
+    // coordinating member could time out, and each would forward the bind.
     let mut tries = refused(&wiki.urls()[..1], "hanna", "stale");
     wiki.namespace.until("all pods to know the password", PATIENCE, || {
         wiki.pods().iter().all(|pod| pod.metric("bindproxy_cache_entries", &[]) >= 1.0).then_some(())
@@ -117,7 +119,8 @@ fn replace_pods(wiki: &mut Wiki<'_>, steps: &[&str]) {
     let report = wiki.ask("report");
     assert_eq!((&report["total"]["forwarded"], &report["total"]["refused"]), (&1.into(), &(tries - 1).into()));
     assert_eq!(report["atLeast"], Value::Null);
-    // The start time is handed over as an age, and shown in whole seconds.
+    // Allow 2 s, because members hand over the start time of the statistics as an age, and the report shows whole
+    // seconds.
     assert!(start_of(&report) <= counted_since + SignedDuration::from_secs(2), "it has a gap after {counted_since}");
     assert_eq!(report["devices"]["offenders"][0]["sourceName"], wiki.application_name());
 }
@@ -140,7 +143,7 @@ fn guess(wiki: &Wiki<'_>) {
     figures::record(&format!("{test}: of 1,000 guesses, before the stop"), 1_000.0 - stopped, "");
     figures::record(&format!("{test}: of 1,000 guesses, at slapd"), wiki.directory.slapd.failures(&victim) as f64, "");
     assert!((24.0..=30.0).contains(&(1_000.0 - stopped)), "{stopped} were stopped");
-    // Even a correct guess is rejected.
+    // The application is now blocked for this account, so even the correct password is rejected.
     refused(&urls, "lockout-test", PASSWORD);
 }
 

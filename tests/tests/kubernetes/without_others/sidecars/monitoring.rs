@@ -38,7 +38,7 @@ fn start_prometheus(wiki: &Wiki<'_>) -> Prometheus {
     Prometheus::configured(&configuration.to_string(), files)
 }
 
-/// The guesses of `attack` must raise their alert, and no alert may call the sidecars unhealthy.
+/// The guesses of `attack` must raise the alert about guessing, and no alert may call the sidecars unhealthy.
 pub(super) fn expect_dashboard_and_alerts(wiki: &Wiki<'_>, attack: impl FnOnce()) {
     let namespace = wiki.namespace;
     let prometheus = start_prometheus(wiki);

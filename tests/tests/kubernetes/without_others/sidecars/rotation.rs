@@ -19,7 +19,7 @@ use crate::without_others::going_live::intranet::{log_in, logins_during};
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn rotating_the_ca_fails_no_login_with_labeled_sidecars() {
+fn rotating_the_ca_fails_no_login_with_sidecars_injected_by_label() {
     alone_with_namespace("sidecars-ca-label", |namespace| {
         let _policy = policy(namespace, injection::version().expect("a cluster that injects"));
         rotate_and_remove(Wiki::new(namespace, Setup::Label));
@@ -28,7 +28,7 @@ fn rotating_the_ca_fails_no_login_with_labeled_sidecars() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn rotating_the_ca_fails_no_login_with_patched_sidecars() {
+fn rotating_the_ca_fails_no_login_with_sidecars_added_by_the_inject_command() {
     alone_with_namespace("sidecars-ca-patch", |namespace| rotate_and_remove(Wiki::new(namespace, Setup::Inject)));
 }
 

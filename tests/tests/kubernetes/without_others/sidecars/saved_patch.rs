@@ -1,5 +1,5 @@
-//! Upgrades the operator of the previous release under running sidecars, and applies a Kustomize folder from that
-//! time again.
+//! Upgrades the operator of the previous release under running sidecars, and applies again a Kustomize folder that was
+//! written for that release.
 
 use serde_json::Value;
 
@@ -95,7 +95,8 @@ fn apply_the_folder(wiki: &Wiki<'_>, phone: &str) {
     slapd.add_user(phone, PASSWORD);
     let entries = || wiki.pods().iter().map(|pod| pod.metric("bindproxy_cache_entries", &[])).collect::<Vec<_>>();
     let before = entries();
-    // On a busy machine a lease can time out, so the other pods first learn the failure by gossip.
+    // Try one pod first, so that the others learn the failure by gossip. On a busy machine, their requests to the
+    // coordinating member could time out, and each would forward the bind.
     refused(&urls[..1], phone, "stale");
     wiki.namespace.until("all pods to know the password", PATIENCE, || {
         entries().iter().zip(&before).all(|(now, before)| now > before).then_some(())
@@ -104,7 +105,8 @@ fn apply_the_folder(wiki: &Wiki<'_>, phone: &str) {
     assert_eq!((slapd.failures(&Slapd::dn(phone)), slapd.binds(&Slapd::dn(phone))), (1, 1), "{phone}");
 }
 
-/// Upgrades while Alice logs in to the patched application, and to a labeled one whose image is pinned.
+/// Upgrades the operator while Alice logs in to two applications: one whose sidecar was added by a patch, and one whose
+/// sidecar is injected by label with a pinned image.
 fn upgrade(patched: &Wiki<'_>, release: Release) {
     let namespace = Namespace::create(patched.namespace.cluster(), "sidecars-pinned");
     let mut labeled = Wiki::new(&namespace, Setup::Label);
@@ -118,7 +120,8 @@ fn upgrade(patched: &Wiki<'_>, release: Release) {
 
     let logins = logins_during(&both.map(Wiki::service), || {
         Helm::Four.release("upgrade", &chart(), &["--reset-then-reuse-values"]);
-        // Only the new operator has another default image.
+        // This condition shows that the new operator is running, because only the new operator has a different default
+        // image.
         patched.namespace.proxies("wiki").reason("Progressing", "False", "SidecarOutdated");
         for (wiki, progress) in both.into_iter().zip(["SidecarOutdated", "Complete"]) {
             let proxies = wiki.namespace.proxies("wiki");

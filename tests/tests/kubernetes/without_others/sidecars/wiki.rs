@@ -1,4 +1,4 @@
-//! The page's example with Apache as its application, and the folder in which the page's commands run.
+//! The example of docs/sidecar.md with Apache as its application, and the folder in which that page's commands run.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,11 +34,11 @@ pub(super) struct Wiki<'a> {
 
 #[derive(Clone, Copy)]
 pub(super) enum Setup {
-    /// Without the operator.
+    /// The sidecar is added to the pod template by hand, without the operator.
     ByHand,
-    /// A BindProxy and the chart's policy.
+    /// The chart's admission policy injects the sidecar of a BindProxy into labeled pods.
     Label,
-    /// A BindProxy and `kubectl bindproxy inject`.
+    /// `kubectl bindproxy inject` adds the sidecar of a BindProxy.
     Inject,
 }
 
@@ -113,7 +113,7 @@ impl<'a> Wiki<'a> {
         self.template()["spec"]["volumes"] = json!([]);
     }
 
-    /// Replaces the example's stand-in.
+    /// Replaces the example's placeholder application with Apache.
     pub(super) fn run_apache(&mut self) {
         let apache = self.prepare_for_apache();
         let pod = &mut self.template()["spec"];
@@ -137,12 +137,12 @@ impl<'a> Wiki<'a> {
         self.namespace.must(&["get", "service", "intranet", "-o", "jsonpath=http://{.spec.clusterIP}"])
     }
 
-    /// Types the block of the page that contains `part`.
+    /// Runs the code block of docs/sidecar.md that contains `part`.
     pub(super) fn run(&self, part: &str) -> String {
         self.shell(&self.page.take("sh", part))
     }
 
-    /// Types the first command that the message of a condition recommends.
+    /// Runs the first command that the message of a status condition recommends.
     pub(super) fn follow_advice(&self, message: &str) {
         self.shell(message.split('`').nth(1).unwrap_or_else(|| panic!("no command in {message}")));
     }
@@ -196,7 +196,7 @@ impl<'a> Wiki<'a> {
     }
 }
 
-/// Types commands in `folder`, with `namespace` as the default of kubectl and the plugin.
+/// Runs commands in `folder`, with `namespace` as the default of kubectl and the plugin.
 pub(crate) fn shell(namespace: &Namespace, folder: &Scratch, commands: &str) -> String {
     shell_with(&programs::plugin(), namespace, folder, commands)
 }

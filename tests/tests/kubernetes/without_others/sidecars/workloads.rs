@@ -1,4 +1,4 @@
-//! Makes mistakes in workloads, and follows the advice of the conditions.
+//! Makes mistakes in workloads, and follows the advice in the BindProxy's status conditions.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use kube::ResourceExt as _;
@@ -19,7 +19,7 @@ const WAIT: &str = "trap 'exit 0' TERM; sleep 3600 & wait";
     any(not(e2e_full), lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes on our own cluster, which must inject sidecars: make e2e-full"
 )]
-fn the_advice_repairs_a_labeled_stateful_set_with_a_missing_secret() {
+fn the_advice_in_the_status_repairs_a_stateful_set_with_an_injected_sidecar_and_a_missing_secret() {
     alone_with_namespace("sidecars-set-label", |namespace| {
         let _policy = policy(namespace, injection::version().expect("a cluster that injects"));
         let wiki = with_bind_proxy(namespace);
@@ -38,7 +38,7 @@ fn the_advice_repairs_a_labeled_stateful_set_with_a_missing_secret() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn the_advice_repairs_a_patched_stateful_set_with_a_missing_secret() {
+fn the_advice_in_the_status_repairs_a_stateful_set_with_a_patched_in_sidecar_and_a_missing_secret() {
     alone_with_namespace("sidecars-set-patch", |namespace| {
         let wiki = with_bind_proxy(namespace);
         namespace.apply(&workload("StatefulSet").to_string());
@@ -49,7 +49,7 @@ fn the_advice_repairs_a_patched_stateful_set_with_a_missing_secret() {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes minutes on our own cluster: make e2e-full")]
-fn a_later_init_container_and_host_network_are_reported_with_their_fix() {
+fn an_init_container_after_the_sidecar_and_host_network_are_reported_with_their_fix() {
     alone_with_namespace("sidecars-misplaced", |namespace| {
         let wiki = with_bind_proxy(namespace);
         let proxies = namespace.proxies("wiki");
@@ -74,7 +74,7 @@ fn a_later_init_container_and_host_network_are_reported_with_their_fix() {
         proxies.until("no warning", PATIENCE, || (!available().contains("warning")).then_some(()));
 
         wiki.shell(&format!("kubectl label --overwrite namespace {} {PRIVILEGED}", namespace.name()));
-        // The pod is not scheduled, because the nodes' ports are not this test's to use.
+        // Keep the pod from being scheduled, because this test must not use the nodes' ports.
         change(json!({"hostNetwork": true, "nodeSelector": {"example.org/node": "none"}}));
         assert!(warning("hostNetwork exposes").ends_with("remove hostNetwork or the sidecar from deployment/wiki"));
     });

@@ -11,7 +11,7 @@ use crate::reload_command::expect_to_wait;
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn binds_follow_the_weights_of_the_best_priority() {
+fn binds_are_distributed_by_weight_among_the_srv_records_with_the_best_priority() {
     let site = Site::of(3);
     site.list(&[(0, 0, 3), (1, 0, 1), (2, 1, 100)]);
     let proxy = site.by_srv(CLEAR).start();
@@ -25,7 +25,7 @@ fn binds_follow_the_weights_of_the_best_priority() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_server_whose_record_is_gone_gets_no_new_bind_and_keeps_its_clients_until_it_fails() {
+fn a_server_whose_dns_record_is_gone_gets_no_new_bind_and_keeps_its_clients_until_it_fails() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();
@@ -93,10 +93,11 @@ fn only_the_clients_of_a_killed_server_notice() {
     assert!(health["reason"] == "Healthy" && health["endpoints"][0]["reason"] == "ConnectFailed", "{health}");
 }
 
-/// The full ten minutes are tested in `upstream/discover/listing.rs`.
+/// This test covers a short DNS outage. One that lasts the full ten minutes is tested in
+/// `upstream/discover/listing.rs`.
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn nothing_changes_while_the_name_server_is_dead() {
+fn the_discovered_servers_stay_in_use_while_the_name_server_is_down() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1), (1, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();
@@ -115,7 +116,7 @@ fn nothing_changes_while_the_name_server_is_dead() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_target_must_be_in_the_domain_and_in_its_certificate() {
+fn an_srv_target_must_be_in_the_queried_domain_and_named_in_its_certificate() {
     let site = Site::of(1);
     let ca_file = site.servers[0].authority().ca_file.display();
     let proxy_for = |target: &str, more: &str| {
@@ -160,7 +161,7 @@ fn addresses_that_appear_after_the_start_are_used() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_reload_from_host_to_discover_fails_no_login() {
+fn a_reload_that_replaces_the_host_option_with_discover_fails_no_login() {
     let site = Site::of(3);
     site.list(&[(1, 0, 1), (2, 0, 1)]);
     site.servers[2].process().freeze();
@@ -173,7 +174,7 @@ fn a_reload_from_host_to_discover_fails_no_login() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn with_affinity_all_proxies_send_a_name_to_one_endpoint() {
+fn with_affinity_all_proxies_send_a_bind_name_to_the_same_server() {
     let site = Site::of(2);
     let names: Vec<_> = (0..30).map(|number| format!("uid=user{number},dc=example,dc=org")).collect();
     for records in [[(0, 0, 1), (1, 0, 1)], [(1, 0, 1), (0, 0, 1)]] {

@@ -20,7 +20,7 @@ pub(super) const CLEAR: &str = "insecureAllowCleartext: true";
 pub(super) const SOON: Duration = Duration::from_secs(30);
 
 pub(super) struct Site {
-    /// The certificate of each names `dcN.corp.test` and `dc.evilcorp.test`.
+    /// Each server's certificate names `dcN.corp.test` and `dc.evilcorp.test`.
     pub(super) servers: Vec<Slapd>,
     pub(super) names: Names,
     resolv_conf: PathBuf,
@@ -41,14 +41,14 @@ impl Site {
         Self { servers, names: Names::start(address), resolv_conf, _scratch: scratch }
     }
 
-    /// Returns a record for a server, and gives its target an address.
+    /// Returns an SRV record for a server, and gives the record's target an address.
     pub(super) fn record(&self, number: usize, host: &str) -> Service {
         self.names.set_addresses(host, vec![Ipv4Addr::LOCALHOST.into()]);
         let port = self.servers[number].endpoint().socket_address().port();
         Service { priority: 0, weight: 1, port, host: host.to_owned() }
     }
 
-    /// Lists exactly these servers: number, priority and weight.
+    /// Publishes SRV records for exactly these servers, each given as index, priority and weight.
     pub(super) fn list(&self, servers: &[(usize, u16, u16)]) {
         let records = servers.iter().map(|&(number, priority, weight)| Service {
             priority,
@@ -78,7 +78,7 @@ impl Site {
         self.binds().iter().zip(before).map(|(after, before)| after - before).collect()
     }
 
-    /// Runs `check --connect` with the proxy's file.
+    /// Runs `check --connect` with the proxy's configuration file.
     pub(super) fn check(&self, proxy: &Proxy) -> (bool, String) {
         let mut command = proxy::with_resolv_conf(&Command::new(proxy::binary()), &self.resolv_conf);
         let (status, told) = process::outcome(command.args(["check", "--connect", "--config"]).arg(proxy.file()));
@@ -86,7 +86,7 @@ impl Site {
     }
 }
 
-/// Returns what `path` says about the first upstream.
+/// Returns what the admin API at `path` says about the first upstream.
 pub(super) fn upstream_in(proxy: &Proxy, path: &str) -> Value {
     serde_json::from_str::<Value>(&proxy.get(path).unwrap().1).unwrap()["upstreams"][0].take()
 }

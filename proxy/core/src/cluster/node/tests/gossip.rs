@@ -1,4 +1,4 @@
-//! Facts reach every member that has the key, by gossip or else by anti-entropy.
+//! Cache entries reach every member that has the hashing key, by gossip or else by anti-entropy.
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -25,13 +25,13 @@ fn a_failure_that_one_member_learns_reaches_all() {
 }
 
 #[test]
-fn anti_entropy_finds_facts_that_gossip_lost() {
+fn anti_entropy_finds_cache_entries_that_gossip_lost() {
     let mut network = Network::of(2);
     for number in 0..500 {
         network.fails(number % 2, &format!("cn=both{number}"), "old");
     }
     network.run();
-    // The comparisons that follow a new connection are over.
+    // Wait until the cache comparisons that follow a new connection are over.
     network.beat(9);
     network.lose_facts = true;
     for number in 0..200 {
@@ -63,7 +63,7 @@ fn lose_a_failure(network: &mut Network) {
 }
 
 #[test]
-fn facts_dropped_by_a_full_queue_are_repaired_regardless_of_which_side_dialed() {
+fn cache_entries_dropped_by_a_full_queue_are_resent_regardless_of_which_side_dialed() {
     let ends: [fn(&Member) -> Option<LinkId>; 2] = [|member| member.dialled, |member| member.accepted];
     for end in ends {
         let mut network = Network::of(2);
@@ -77,7 +77,7 @@ fn facts_dropped_by_a_full_queue_are_repaired_regardless_of_which_side_dialed() 
 }
 
 #[test]
-fn a_repair_waits_until_the_comparison_with_an_unresponsive_member_is_abandoned() {
+fn resyncing_lost_entries_waits_until_the_cache_comparison_with_an_unresponsive_member_is_abandoned() {
     let mut network = Network::of(3);
     lose_a_failure(&mut network);
     let link_to = |name: &str| network.pods[0].node.members().find(|it| &*it.name == name).unwrap().dialled.unwrap();
@@ -112,10 +112,10 @@ fn a_healed_partition_is_repaired_without_an_administrator() {
     assert!((0..4).all(|at| network.refuses(at, "cn=left", "old") && network.refuses(at, "cn=right", "old")));
 }
 
-/// Facts learned just before the heal are too young for a routine comparison, and could not be pushed to the other
-/// side.
+/// Cache entries learned just before a network partition heals are too recent for a routine comparison of the caches,
+/// and could not be pushed to the other side.
 #[test]
-fn facts_learned_just_before_a_partition_heals_are_synchronized_immediately() {
+fn cache_entries_learned_just_before_a_partition_heals_are_synchronized_immediately() {
     let mut network = Network::of(2);
     network.beat(9);
     network.cut(0, 1);
@@ -146,7 +146,7 @@ fn a_member_acknowledges_a_flush_after_it_has_applied_it() {
 }
 
 #[test]
-fn members_without_a_common_key_exchange_no_facts() {
+fn members_without_a_common_hashing_key_exchange_no_cache_entries() {
     let mut network = Network::of(1);
     let other = network.add("corp-1", 0);
     network.pods[other].node.settings.keys = KeyIds { current: KeyId(9), previous: None };
@@ -155,7 +155,7 @@ fn members_without_a_common_key_exchange_no_facts() {
     network.run();
     network.beat(25);
     assert_eq!(network.pods[other].cache.stats().live, 0);
-    // A member that asks anyway gets nothing.
+    // A member without a common hashing key gets no cache entries, even if it asks for them.
     let link = network.pods[0].node.members().find_map(|member| member.accepted).expect("a connection from it");
     for message in [
         Message::SnapshotRequest { cursor: 0 },
@@ -171,7 +171,7 @@ fn members_without_a_common_key_exchange_no_facts() {
         );
         assert!(!effects.iter().any(|effect| matches!(effect, NodeEffect::Send { .. })), "{effects:?}");
     }
-    // Once the other member also accepts the old key, they exchange facts.
+    // Once the other member also accepts the old key, they exchange cache entries.
     network.handle(other, NodeEvent::Rotated(KeyIds { current: KeyId(9), previous: Some(KeyId(1)) }));
     network.run();
     network.beat(25);

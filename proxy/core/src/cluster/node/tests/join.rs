@@ -6,7 +6,7 @@ use crate::cluster::message::{MemberPhase, Message};
 use crate::cluster::node::join::DIAL_BACK_TIMEOUT_BEATS;
 
 #[test]
-fn a_joining_member_has_all_facts_before_it_serves_clients() {
+fn a_joining_member_has_all_cache_entries_before_it_serves_clients() {
     let mut network = Network::of(3);
     for number in 0..3_000 {
         network.fails(number % 3, &format!("cn=user{number}"), "old");

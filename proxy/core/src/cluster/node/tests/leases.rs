@@ -1,4 +1,5 @@
-//! The coordinator of a name grants one lease at a time, even while members crash or hang.
+//! The coordinator of a name lets only one member at a time try a password at the directory, even while members crash
+//! or hang.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use crate::store::verdict::tests::verdict;
 use crate::store::{Conclusion, Credential, Decision, FlushScope, Outcome, Release, Source};
 
 #[test]
-fn the_coordinator_grants_one_lease_and_passes_the_verdict_to_the_waiters() {
+fn the_coordinator_lets_one_member_forward_a_bind_and_passes_the_response_to_the_waiting_members() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     let (one, two) = (network.lead(1, &credential), network.lead(2, &credential));
@@ -35,7 +36,7 @@ fn the_coordinator_grants_one_lease_and_passes_the_verdict_to_the_waiters() {
 }
 
 #[test]
-fn a_waiting_member_that_learns_of_a_purge_ignores_a_verdict_from_before_the_purge() {
+fn a_waiting_member_that_learns_of_a_flush_ignores_a_directory_response_from_before_the_flush() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
@@ -53,7 +54,7 @@ fn a_waiting_member_that_learns_of_a_purge_ignores_a_verdict_from_before_the_pur
 }
 
 #[test]
-fn a_lease_is_released_when_its_holder_dies() {
+fn permission_to_forward_a_bind_is_released_when_the_member_holding_it_dies() {
     let mut network = Network::of(3);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
@@ -68,7 +69,7 @@ fn a_lease_is_released_when_its_holder_dies() {
 }
 
 #[test]
-fn a_lease_is_revoked_when_its_holder_hangs() {
+fn permission_to_forward_a_bind_is_revoked_when_the_member_holding_it_hangs() {
     let mut network = Network::of(2);
     let credential = network.name_owned_by(1, 0);
     network.ask(1, 7, credential);
@@ -115,7 +116,7 @@ fn passes_from_0_to_2(network: &Network) -> Credential {
 }
 
 #[test]
-fn after_a_lease_timeout_a_member_coordinates_itself_until_the_next_coordinator_responds() {
+fn after_a_coordinator_times_out_a_member_coordinates_the_name_itself_until_the_next_one_responds() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     network.cut(0, 1);
@@ -131,7 +132,7 @@ fn after_a_lease_timeout_a_member_coordinates_itself_until_the_next_coordinator_
 }
 
 #[test]
-fn waiters_share_one_attempt_after_their_coordinator_dies() {
+fn waiting_binds_share_one_attempt_after_their_coordinator_dies() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     let _dies = network.lead(0, &credential);
@@ -168,7 +169,7 @@ fn waiters_share_one_attempt_after_their_coordinator_dies() {
 }
 
 #[test]
-fn a_member_grants_a_lease_before_it_knows_that_it_is_the_coordinator() {
+fn a_member_grants_permission_to_forward_a_bind_before_it_knows_that_it_is_the_coordinator() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     network.cut(0, 1);

@@ -5,7 +5,7 @@ use crate::cluster::event::NodeEvent;
 use crate::cluster::members::State;
 
 #[test]
-fn a_leaving_member_hands_over_its_facts_and_is_removed() {
+fn a_leaving_member_hands_over_its_cache_entries_and_is_removed() {
     let mut network = Network::of(3);
     network.fails(0, "cn=alice", "old");
     network.handle(0, NodeEvent::Leave);
@@ -23,7 +23,7 @@ fn a_leaving_member_hands_over_its_facts_and_is_removed() {
 }
 
 #[test]
-fn a_vanished_member_is_suspected_and_replaced_by_its_next_run() {
+fn a_vanished_member_is_suspect_and_is_replaced_when_it_restarts_under_the_same_name() {
     let mut network = Network::of(2);
     network.cut(0, 1);
     let states = |network: &Network| {

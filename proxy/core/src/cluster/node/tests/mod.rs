@@ -35,7 +35,7 @@ struct Pod {
     sessions: Vec<(Waiter, Release)>,
     gathered: Vec<String>,
     joined: Option<bool>,
-    /// The other members that had joined when this one began to serve.
+    /// The number of other members that had joined when this one began to serve.
     joined_before: usize,
     left: bool,
 }
