@@ -37,11 +37,7 @@ impl Inquiry<'_> {
             };
             service_account.early_lockouts.lock().note_second_read(&server, &dn, last_failure);
         }
-        service_account.early_lockouts.lock().apply(
-            &server,
-            Arc::make_mut(&mut self.directory),
-            service_account.clock.now(),
-        );
+        service_account.early_lockouts.lock().apply(&server, Arc::make_mut(&mut self.directory));
         Ok(())
     }
 }

@@ -367,6 +367,7 @@ pub(crate) mod tests {
             policy: AccountPolicy::Own(Lockout::After(policy)),
             gap: None,
             early_lockout: None,
+            suspected_threshold: None,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             doubtful_failures: 0,
             failures_began: None,

@@ -8,7 +8,7 @@
 use bindproxy_codec::search::Entry;
 
 use super::lockout::{Lockout, LockoutPolicy};
-use super::policy::{self, AppliedPolicy, Policies, PolicyChange, PolicyReference};
+use super::policy::{AppliedPolicy, Policies, PolicyChange, PolicyReference};
 use super::time::DirectoryTime;
 use super::visible_entry;
 
@@ -31,6 +31,8 @@ pub struct EarlyLockout {
     pub(super) policy_dn: Option<String>,
     /// A policy that would explain the lockout.
     pub(super) policy: LockoutPolicy,
+    /// The threshold of the account's known policy, if that locks at all.
+    pub(super) expected_threshold: Option<u32>,
     /// True if a policy without `pwdLockout` may have written the lock, in which case slapd ignores it.
     pub(super) may_be_ignored: bool,
     pub(super) policies_changed: PolicyChange,
@@ -41,8 +43,7 @@ impl FailureLock {
         let since = DirectoryTime::from_generalized(entry.text(LOCKED_SINCE)?)?;
         let failures: Vec<DirectoryTime> = visible_entry::times(entry, "pwdFailureTime").collect();
         let (first, last) = (*failures.iter().min()?, *failures.iter().max()?);
-        let is_set_by_failure = last.unix_seconds() == since.unix_seconds() && !is_own_edit(entry, since);
-        is_set_by_failure.then_some(Self { failures, first, last })
+        (last.unix_seconds() == since.unix_seconds()).then_some(Self { failures, first, last })
     }
 
     /// Returns true if this lock cannot have been written under a visible policy without `pwdLockout`, whose locks
@@ -71,16 +72,6 @@ impl FailureLock {
     }
 }
 
-/// Returns true if the user has edited their own entry at `time` or later. slapd writes its locks as the root DN.
-///
-/// Under `by self write`, a user could otherwise lock their own account during a failed bind, and so lower the threshold
-/// for all other users.
-fn is_own_edit(entry: &Entry, time: DirectoryTime) -> bool {
-    let modified = entry.text("modifyTimestamp").and_then(DirectoryTime::from_generalized);
-    modified.is_some_and(|modified| modified.unix_seconds() >= time.unix_seconds())
-        && entry.text("modifiersName").is_some_and(|name| policy::folded(name) == policy::folded(&entry.dn))
-}
-
 impl EarlyLockout {
     pub(super) fn of(
         entry: &Entry,
@@ -105,6 +96,7 @@ impl EarlyLockout {
         Some(Self {
             policy_dn: reference.dn().map(str::to_owned),
             policy,
+            expected_threshold: assumed.map(|it| it.max_failures),
             may_be_ignored: lock.may_be_ignored(policies) || policies.is_known_to_be_hidden(reference),
             policies_changed: policies.last_change,
             lock,

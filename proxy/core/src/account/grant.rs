@@ -9,7 +9,7 @@ use super::{directory_server_389, opendj, system_accounts};
 
 const OPENLDAP_ATTRIBUTES: &str = "entry,objectClass,entryUUID,pwdChangedTime,pwdFailureTime,pwdAccountLockedTime,pwdReset,\
     pwdLockout,pwdMaxFailure,pwdFailureCountInterval,pwdLockoutDuration,pwdMaxAge,pwdMaxIdle,pwdPolicySubentry,\
-    pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp,modifiersName";
+    pwdStartTime,pwdEndTime,pwdLastSuccess,pwdAccountTmpLockoutEnd,modifyTimestamp";
 
 /// Without these, OpenDJ refuses to search among more than a few thousand entries.
 pub const OPENDJ_LIMITS: &str = "add `ds-privilege-name: unindexed-search` and `ds-rlim-lookthrough-limit: 0` to the \

@@ -25,7 +25,6 @@ pub(super) const STATE_ATTRIBUTES: &[&str] = &[
     "pwdLastSuccess",
     "pwdAccountTmpLockoutEnd",
     "modifyTimestamp",
-    "modifiersName",
 ];
 pub(super) const POLICY_ATTRIBUTES: &[&str] =
     &["pwdLockout", "pwdMaxFailure", "pwdFailureCountInterval", "pwdLockoutDuration"];

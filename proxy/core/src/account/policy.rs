@@ -83,6 +83,8 @@ pub struct Policies {
     /// The policies inferred from lockouts that came after fewer failures than expected, by the folded DN of the policy
     /// that the affected accounts name.
     pub(super) observed: BTreeMap<Option<Vec<u8>>, Lockout>,
+    /// The thresholds that the early lockout of only one account suggests, with the same keys.
+    pub(super) suspected_thresholds: BTreeMap<Option<Vec<u8>>, u32>,
 }
 
 /// What an entry says about its policy.
@@ -176,6 +178,18 @@ impl Policies {
     pub(super) fn lower(&mut self, dn: Option<&str>, policy: LockoutPolicy) {
         let observed = self.observed.entry(dn.map(folded)).or_insert(Lockout::Never);
         *observed = observed.strictest(Lockout::After(policy));
+    }
+
+    /// Like [`Self::lower`], but keeps the `expected` threshold, and only suspects the lower one of `policy`.
+    pub(super) fn suspect(&mut self, dn: Option<&str>, policy: LockoutPolicy, expected: Option<u32>) {
+        self.lower(dn, LockoutPolicy { max_failures: expected.unwrap_or(policy.max_failures), ..policy });
+        let suspected = self.suspected_thresholds.entry(dn.map(folded)).or_insert(policy.max_failures);
+        *suspected = policy.max_failures.min(*suspected);
+    }
+
+    pub(super) fn suspected_threshold_for(&self, reference: PolicyReference<'_>) -> Option<u32> {
+        self.observed_for(reference)?;
+        self.suspected_thresholds.get(&reference.dn().map(folded)).copied()
     }
 
     pub(super) fn observed_for(&self, reference: PolicyReference<'_>) -> Option<Lockout> {

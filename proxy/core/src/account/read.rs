@@ -265,6 +265,7 @@ pub fn reading(
         policy: policy.enforced,
         gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled),
         early_lockout: early_lockout.flatten().map(Arc::new),
+        suspected_threshold: policies.suspected_threshold_for(reference),
         directory: kind,
         server: None,
         read_at: now,

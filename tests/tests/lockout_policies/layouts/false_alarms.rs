@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy_tests::free_ipa::time_after;
-use bindproxy_tests::front::{self, Front, Request, Script, Server};
+use bindproxy_tests::front::{self, Entry, Front, Request, Script, Server};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::request::{self, Change};
 use bindproxy_tests::slapd::{ADMIN, PEOPLE, SUFFIX, Settings, Slapd};
@@ -44,35 +44,46 @@ fn manual_locks_and_a_lockout_under_an_earlier_policy_leave_accounts_reported_as
     running.assert_stays("Safe");
 }
 
-/// A user's own connection, which locks the account before the proxy sees the response to a failed bind.
-struct OwnLock(Mutex<Connection>);
+/// An administrator who locks an account in the second of its third failure, before the proxy sees that response.
+struct CoincidentalLock(Mutex<Connection>);
 
-impl Script for OwnLock {
+impl Script for CoincidentalLock {
     fn answer(&self, request: &Request, server: &mut Server) -> io::Result<Vec<u8>> {
         let answers = server.pass(request)?;
-        if let Some((dn, _)) = request.login().filter(|(_, password)| password == "guess 0") {
-            front::replace(&mut self.0.lock(), &dn, &[("pwdAccountLockedTime", &time_after(0))]);
+        if let Some((dn, _)) = request.login().filter(|(_, password)| password == "guess 2") {
+            let mut admin = self.0.lock();
+            let entry = Entry::read(&mut admin, &dn, &["pwdFailureTime"]).unwrap();
+            let last = entry.values("pwdFailureTime").iter().max().unwrap();
+            let second = format!("{}Z", String::from_utf8_lossy(&last[..14]));
+            front::replace(&mut admin, &dn, &[("pwdAccountLockedTime", &second)]);
         }
         Ok(answers.octets())
     }
 }
 
 #[test]
-fn a_user_who_locks_their_own_account_during_a_failed_bind_leaves_accounts_reported_as_safe() {
-    let access = vec!["to * by self write by * read".to_owned()];
-    let site = Site::start(|_| Settings { access, ..Settings::default() });
-    let dn = site.slapd.add_user("mallory", "right");
-    let mut own = site.slapd.endpoint().connect();
-    assert_eq!(own.bind(&dn, "right"), SUCCESS);
-    let front = Front::before(site.slapd.endpoint(), Arc::new(OwnLock(Mutex::new(own))));
-    let running = site.play("own lock", |it| {
+fn a_manual_lock_that_looks_like_an_early_lockout_keeps_no_other_user_out() {
+    let site = Site::start(|_| Settings::default());
+    front::replace(&mut site.slapd.admin(), POLICY, &[("pwdMaxFailure", "9")]);
+    let front = Front::before(site.slapd.endpoint(), Arc::new(CoincidentalLock(Mutex::new(site.slapd.admin()))));
+    let running = site.play("coincidence", |it| {
         it.arguments = cleartext(&front.endpoint(), &[]);
         it.has_soft_lockout = true;
         it.expected = Expected::Reason("Safe");
     });
-    running.guess(&dn, 2);
-    assert_eq!(login(&site.slapd.endpoint(), &dn, "right"), INVALID_CREDENTIALS);
-    running.assert_stays("Safe");
+    running.guess(&site.slapd.add_user("locked", "right"), 3);
+    running.wait_for_reason("EarlyLockout");
+    let proxy = running.init.endpoint();
+
+    let one_typo = site.slapd.add_user("one-typo", "right");
+    running.guess(&one_typo, 1);
+    assert_eq!(login(&proxy, &one_typo, "right"), SUCCESS);
+
+    let two_typos = site.slapd.add_user("two-typos", "right");
+    running.guess(&two_typos, 2);
+    assert_eq!(login(&proxy, &two_typos, "right"), INVALID_CREDENTIALS);
+    sleep(Duration::from_millis(1_100));
+    assert_eq!(login(&proxy, &two_typos, "right"), SUCCESS);
 }
 
 #[test]

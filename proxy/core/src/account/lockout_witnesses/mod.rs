@@ -5,7 +5,6 @@
 mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bindproxy_status::UnprotectedReason;
 
@@ -17,12 +16,9 @@ use super::time::DirectoryTime;
 use crate::time::ProcessTick;
 
 const MAX_WITNESSES: usize = 32;
-/// A single lockout may be a coincidence: an administrator or another replica can set the lock while a bind fails.
-/// Trusting it would throttle every user after a typo. So a single one counts only from this number of failures, and
-/// lowers the threshold only for [`SINGLE_LOCKOUT_LIFETIME`]. Once two accounts have been locked equally early, neither
-/// limit applies.
-const LOWEST_SINGLE_THRESHOLD: u32 = 3;
-const SINGLE_LOCKOUT_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
+/// One account's early lockout is ignored below this number of failures. It may be a coincidence, and would make every
+/// user enter an unknown password twice after a single typo.
+const LOWEST_SUSPECTED_THRESHOLD: u32 = 3;
 
 /// The account state that was read before a rejected bind, from the same server.
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +33,6 @@ struct LockoutWitness {
     server: Arc<str>,
     dn: Arc<str>,
     lockout: Arc<EarlyLockout>,
-    noted_at: ProcessTick,
     /// When the directory first rejected a bind without counting it, which shows that it enforces the lock.
     enforced_at: Option<ProcessTick>,
     is_confirmed: bool,
@@ -84,7 +79,8 @@ impl EarlyLockouts {
         now: ProcessTick,
     ) -> bool {
         let Some(lockout) = &state.early_lockout else { return false };
-        if self.is_repeated(lockout) {
+        let is_known = |it: &LockoutWitness| it.is_confirmed && it.dn == state.dn && it.lockout.covers(lockout);
+        if self.is_repeated(lockout) || self.0.iter().any(is_known) {
             return false;
         }
         let is_same =
@@ -103,7 +99,6 @@ impl EarlyLockouts {
             server: server.clone(),
             dn: state.dn.clone(),
             lockout: lockout.clone(),
-            noted_at: now,
             enforced_at: None,
             is_confirmed: false,
         };
@@ -112,9 +107,10 @@ impl EarlyLockouts {
         has_evidence
     }
 
-    /// Returns true if at least two confirmed lockouts have come as early as this one.
+    /// Returns true if two different accounts are confirmed to have been locked at least as early as in this lockout.
     fn is_repeated(&self, lockout: &EarlyLockout) -> bool {
-        self.0.iter().filter(|it| it.is_confirmed && it.lockout.covers(lockout)).count() >= 2
+        let mut alike = self.0.iter().filter(|it| it.is_confirmed && it.lockout.covers(lockout));
+        alike.next().is_some_and(|first| alike.any(|it| it.dn != first.dn))
     }
 
     fn make_room(&mut self) -> bool {
@@ -158,7 +154,7 @@ impl EarlyLockouts {
     /// Lowers the thresholds of a server whose policies have just been read, unless these explain the lockouts.
     ///
     /// Unlocking the account does not restore the threshold, or the next account would be locked in the same way.
-    pub fn apply(&mut self, server: &str, directory: &mut Directory, now: ProcessTick) {
+    pub fn apply(&mut self, server: &str, directory: &mut Directory) {
         self.0.retain_mut(|it| {
             let is_own = *it.server == *server;
             if is_own && !it.is_confirmed && directory.policies.last_change > it.lockout.policies_changed {
@@ -173,14 +169,17 @@ impl EarlyLockouts {
         let unexplained = |it: &&LockoutWitness| it.is_confirmed && !it.lockout.is_explained_by(&directory.policies);
         let witnesses: Vec<&LockoutWitness> = self.0.iter().filter(unexplained).collect();
         for witness in witnesses {
-            let is_repeated = self.is_repeated(&witness.lockout);
-            if !is_repeated && witness.lockout.policy.max_failures < LOWEST_SINGLE_THRESHOLD {
+            let lockout = &witness.lockout;
+            // An administrator, a user, or another replica can set a lock while a bind fails. So one account only raises
+            // a suspicion, which never keeps a user out.
+            if self.is_repeated(lockout) {
+                directory.policies.lower(lockout.policy_dn.as_deref(), lockout.policy);
+            } else if lockout.policy.max_failures >= LOWEST_SUSPECTED_THRESHOLD {
+                directory.policies.suspect(lockout.policy_dn.as_deref(), lockout.policy, lockout.expected_threshold);
+            } else {
                 continue;
             }
             directory.note_gap(UnprotectedReason::EarlyLockout, &witness.dn);
-            if is_repeated || now.since(witness.noted_at) < SINGLE_LOCKOUT_LIFETIME {
-                directory.policies.lower(witness.lockout.policy_dn.as_deref(), witness.lockout.policy);
-            }
         }
     }
 

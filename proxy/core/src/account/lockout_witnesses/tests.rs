@@ -45,8 +45,9 @@ fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &Acc
 /// Returns the lowered lockout threshold that the proxy assumes after it applies the observed early lockouts to this
 /// server's policies.
 fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> Option<u32> {
-    lockouts.apply(server, &mut directory, ProcessTick(0));
-    let threshold = directory.policies.strictest()?.policy()?.max_failures;
+    lockouts.apply(server, &mut directory);
+    let assumed = directory.policies.strictest()?.policy()?.max_failures;
+    let threshold = state(&directory, &[], &[], &[]).suspected_threshold.unwrap_or(assumed);
     directory.gaps.contains(&UnprotectedReason::EarlyLockout).then_some(threshold)
 }
 
@@ -72,29 +73,6 @@ fn the_threshold_is_lowered_only_if_a_forwarded_bind_alone_caused_the_lockout() 
     }
 }
 
-#[test]
-fn a_lock_that_the_user_has_written_does_not_lower_the_threshold() {
-    let lax = directory("TRUE", "9", CHANGED);
-    let now = DirectoryTime::from_generalized("20261217190100Z").unwrap();
-    for (why, modifier, modified, expected) in [
-        ("the user", "UID=Alice", LOCKED, None),
-        ("slapd", "cn=admin", LOCKED, Some(3)),
-        ("a replica, which keeps the user's earlier edit", "uid=alice", CHANGED, Some(3)),
-    ] {
-        let attributes: [(&str, &[&str]); 5] = [
-            ("entryUUID", &["a"]),
-            ("pwdFailureTime", &SLOW),
-            (LOCKED_SINCE, &[LOCKED]),
-            ("modifiersName", &[modifier]),
-            ("modifyTimestamp", &[modified]),
-        ];
-        let after = read::state(&entry("uid=alice", &attributes), &lax, now).unwrap();
-        let mut lockouts = EarlyLockouts::default();
-        note(&mut lockouts, Some(&state(&lax, &SLOW[..2], &[], &[])), &after);
-        assert_eq!(lowered(&mut lockouts, "server", lax.clone()), expected, "{why}");
-    }
-}
-
 /// Notes that a forwarded bind has locked `dn` with this number of failures.
 fn watch(lockouts: &mut EarlyLockouts, directory: &Directory, dn: &str, failures: usize) {
     let failures = &SLOW[SLOW.len() - failures..];
@@ -116,22 +94,21 @@ fn an_assumed_threshold_is_lowered_to_two_only_after_two_early_lockouts_and_neve
 }
 
 #[test]
-fn one_early_lockout_lowers_the_assumed_threshold_for_a_day_and_a_second_one_permanently() {
-    const DAY: u64 = 24 * 60 * 60 * 1_000;
+fn the_early_lockouts_of_one_account_raise_a_suspicion_and_a_second_account_lowers_the_threshold() {
     let lax = directory("TRUE", "9", CHANGED);
-    let threshold_at = |lockouts: &mut EarlyLockouts, now| {
+    let thresholds = |lockouts: &mut EarlyLockouts| {
         let mut directory = lax.clone();
-        lockouts.apply("server", &mut directory, ProcessTick(now));
-        assert!(directory.gaps.contains(&UnprotectedReason::EarlyLockout));
-        directory.policies.strictest().unwrap().policy().unwrap().max_failures
+        lockouts.apply("server", &mut directory);
+        let state = state(&directory, &[], &[], &[]);
+        (state.policy.limits().unwrap().max_failures, state.suspected_threshold)
     };
     let mut lockouts = EarlyLockouts::default();
     watch(&mut lockouts, &lax, "uid=alice", 3);
-    // Another bind of the same account is no second lockout.
-    note(&mut lockouts, Some(&locked(&lax, &SLOW)), &locked(&lax, &SLOW));
-    assert_eq!([DAY - 1, DAY].map(|now| threshold_at(&mut lockouts, now)), [3, 9]);
+    assert_eq!(thresholds(&mut lockouts), (9, Some(3)));
+    note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], &[])), &locked(&lax, &BURST));
+    assert_eq!(thresholds(&mut lockouts), (9, Some(3)), "the same account again");
     watch(&mut lockouts, &lax, "uid=bob", 3);
-    assert_eq!(threshold_at(&mut lockouts, 100 * DAY), 3);
+    assert_eq!(thresholds(&mut lockouts), (3, None));
 }
 
 #[test]

@@ -173,6 +173,7 @@ impl ModelDirectory {
             policy: AccountPolicy::Own(lockout),
             gap: None,
             early_lockout: None,
+            suspected_threshold: None,
             directory: self.kind,
             server: None,
             passes_through: false,

@@ -51,6 +51,8 @@ pub(super) enum AttemptsLeft {
     SpentElsewhere,
     /// The members have themselves forwarded as many failures as the failure budget allows.
     SpentByProxy,
+    /// The failure budget has room, but another account was locked at the next failure count.
+    MayLockEarly,
 }
 
 impl Budget<'_> {
@@ -77,6 +79,20 @@ impl Budget<'_> {
     }
 
     pub(super) fn left(&self) -> AttemptsLeft {
+        match self.left_by_policy() {
+            AttemptsLeft::Free | AttemptsLeft::OneForUser if self.may_lock_early() => AttemptsLeft::MayLockEarly,
+            left => left,
+        }
+    }
+
+    /// Returns true if the next failure reaches the suspected threshold, but not that of the known policy.
+    fn may_lock_early(&self) -> bool {
+        let Some(threshold) = self.count.state.and_then(|state| state.suspected_threshold) else { return false };
+        let spent = self.count.spent();
+        spent.saturating_add(1) >= threshold && !self.is_harmless(spent) && !self.would_lock()
+    }
+
+    fn left_by_policy(&self) -> AttemptsLeft {
         let spent = self.count.spent();
         if self.is_harmless(spent) || spent.saturating_add(1) < self.size() || self.leaves_attempt_of_change(spent) {
             return AttemptsLeft::Free;

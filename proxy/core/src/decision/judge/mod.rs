@@ -155,6 +155,8 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
             // before the proxies restarted. Without the proxy, the user's login would now reset the failure count, so
             // the user gets an attempt. The first try looks like a guess, but the second does not.
             AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
+            // If the suspicion is false, the user loses one try. If it is true, guesses still lock no account.
+            AttemptsLeft::MayLockEarly => send_if(budget.is_repeated(password), Reason::NotRepeated),
             AttemptsLeft::SpentByProxy => Ruling::Refuse(Reason::BudgetSpent),
         },
     }
