@@ -101,7 +101,7 @@ simulation: ## run the simulations with seeds based on today's date (SEEDS=10000
 	  $(LONG_TEST) --release --package bindproxy-tests --features slow --test simulation promises_hold -- --nocapture
 	@BINDPROXY_SIMULATION_SEEDS=$(or $(SEEDS),20000) BINDPROXY_SIMULATION_FIRST=$(or $(FROM),$(shell date +%Y%m%d)000000) \
 	  BINDPROXY_SIMULATION_EXTRA_EVENTS=2 $(LONG_TEST) --release --package bindproxy --lib server::simulation -- --nocapture
-	@$(if $(FROM),,$(LONG_TEST) --release --package bindproxy-tests --features slow --test simulation slow::faults_ -- --ignored)
+	@$(if $(FROM),,$(LONG_TEST) --release --package bindproxy-tests --features slow --test simulation slow::injected_faults_ -- --ignored)
 
 exhaustive: ## verify the soft lockout guarantees for every ordering of steps, every directory type, and thresholds from 2 to 5
 	@.ci/need cargo cc

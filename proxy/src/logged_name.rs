@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_name_is_escaped_and_bounded() {
+    fn an_unredacted_name_is_escaped_and_truncated_in_the_log() {
         let shown = |name: &[u8]| LoggedName::new(name, 0, false).to_string();
         assert_eq!(shown("CORP\\ålice".as_bytes()), "CORP\\ålice");
         assert_eq!(shown(b"a\nb\x1b[2J\xff\x00"), "a\\nb\\u{1b}[2J\\xff\\u{0}");
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn a_printed_short_hash_can_be_parsed_back() {
+    fn the_printed_short_hash_of_a_login_name_can_be_parsed_back() {
         let hash = ShortHash(0x1a2b_3c4d);
         assert_eq!(hash.to_string().parse(), Ok(hash));
         for wrong in ["1a2b3c4d", "~1a2b3c4", "~1a2b3c4dd", "~+a2b3c4d", "~1a2b3c4g", "~", "cn=x"] {

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_member_is_kept_unready_only_if_another_member_reaches_a_server() {
+    fn a_new_member_that_cannot_reach_the_directory_is_kept_unready_only_if_another_member_can() {
         assert_eq!(after(&[]).admission(), Undecided);
         assert_eq!(after(&[&[None, Some(Now)]]).admission(), KeptUnready);
         for others in [&[][..], &[Some(Never)], &[Some(Earlier)], &[None]] {
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_stays_unready_while_another_member_that_reached_the_directory_may_still_serve() {
+    fn a_member_that_cannot_reach_the_directory_stays_unready_while_one_that_reached_it_may_still_serve() {
         for (others, expected) in
             [(&[Some(Earlier)][..], KeptUnready), (&[None], KeptUnready), (&[Some(Never)], Admitted), (&[], Admitted)]
         {

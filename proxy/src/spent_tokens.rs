@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_sign_outs_keep_the_list_bounded_and_revive_no_session() {
+    fn the_list_of_signed_out_tokens_stays_bounded_without_making_any_of_them_valid_again() {
         let (spent, now) = (SpentTokens::default(), Duration::from_secs(1));
         let token = |id| Token { id, ends: 100 + id };
         assert!((0..3_000).all(|id| spent.spend(token(id), now)));

@@ -194,7 +194,7 @@ proptest! {
     }
 
     #[test]
-    fn the_policy_control_is_added_and_removed_without_changing_the_others(id in message_id(), password in octets(), controls in controls()) {
+    fn adding_and_removing_the_password_policy_control_leaves_other_controls_unchanged(id in message_id(), password in octets(), controls in controls()) {
         let choice = AuthenticationChoice::Simple(password.into());
         let request = ProtocolOp::BindRequest(BindRequest::new(3, "cn=a".into(), choice));
         for frame in both_forms(id, request.clone(), controls.clone()) {
@@ -212,7 +212,7 @@ proptest! {
     }
 
     #[test]
-    fn a_truncated_message_is_incomplete_or_has_the_same_header_as_the_whole(id in message_id(), password in octets()) {
+    fn peeking_at_a_truncated_message_reports_incomplete_or_returns_the_header_of_the_whole_message(id in message_id(), password in octets()) {
         let choice = AuthenticationChoice::Simple(password.into());
         let request = ProtocolOp::BindRequest(BindRequest::new(3, "cn=a".into(), choice));
         for frame in both_forms(id, request.clone(), None) {

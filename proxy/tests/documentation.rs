@@ -68,7 +68,7 @@ fn the_reference_of_the_configuration_is_current() {
 }
 
 #[test]
-fn an_option_links_to_the_configuration_reference_only_if_the_descriptions_match() {
+fn an_option_links_to_the_configuration_reference_only_if_it_has_the_same_description_there() {
     let description = "The port of the syslog server.";
     let link = config::reference_link("audit.output.syslog.port", description);
     assert_eq!(link.as_deref(), Some("configuration.md#auditoutputsyslogport"));

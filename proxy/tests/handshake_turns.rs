@@ -129,7 +129,7 @@ fn a_connected_client_is_served_between_the_handshakes() {
 }
 
 #[test]
-fn waiting_for_the_server_does_not_count_towards_the_handshake_timeout() {
+fn time_queued_at_the_proxy_does_not_count_towards_a_clients_tls_handshake_timeout() {
     on_one_event_loop(async {
         let mut crowd = Crowd::new();
         for handshake in crowd.arrive(SIGNING * CROWD as u32 / 4) {
@@ -140,7 +140,7 @@ fn waiting_for_the_server_does_not_count_towards_the_handshake_timeout() {
 }
 
 #[test]
-fn no_handshake_is_signed_for_clients_that_have_disconnected() {
+fn no_tls_signature_is_computed_for_clients_that_have_disconnected() {
     on_one_event_loop(async {
         let mut crowd = Crowd::new();
         for client in &crowd.clients[1..] {

@@ -185,7 +185,7 @@ fn a_certificate_of_another_ca_is_rejected_by_either_side() {
 }
 
 #[test]
-fn the_dialing_side_learns_of_a_rejection_only_after_its_handshake() {
+fn a_connecting_member_learns_that_its_certificate_was_rejected_only_after_its_handshake() {
     let (ours, theirs) = (Authority::new("one"), Authority::new("two"));
     let met = meet(&tls(theirs.member(), &[&ours]).client, &tls(ours.member(), &[&ours]).server);
     assert!(met.dialling_was_done);

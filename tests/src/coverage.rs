@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_timed_run_must_check_more_cases_than_a_ci_run_and_a_replay_of_one_seed_needs_none() {
+    fn a_time_limited_test_run_may_skip_fewer_checks_than_a_ci_run_and_a_seed_replay_may_skip_all() {
         let is_enough = |judged, excused| {
             let mut coverage = Coverage::default();
             coverage.add_judged(judged);

@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_port_is_a_target_and_a_pod_without_an_address_has_no_targets() {
+    fn each_pod_port_is_a_scrape_target_unless_the_pod_has_no_address() {
         let pods = json!({"items": [
             {"metadata": {"name": "corp-0", "namespace": "mail", "labels": {"app.kubernetes.io/instance": "corp"}},
              "spec": {"containers": [{"name": "bindproxy", "ports": [

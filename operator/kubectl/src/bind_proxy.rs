@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_joining_pod_is_a_failure_unless_the_peer_counts_show_that_it_is_ready_and_seeking_peers() {
+    fn a_joining_pod_is_a_failure_unless_some_pod_is_ready_and_expected_peers_are_still_missing() {
         for (ready, expected, alive, is_good) in [(3, 3, 2, true), (1, 1, 1, false), (0, 3, 2, false)] {
             let status = json!({
                 "readyReplicas": ready, "peers": {"expected": expected, "alive": alive},

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn inherited_pull_secrets_are_listed_only_if_the_sidecar_has_pull_secrets() {
+    fn the_patch_lists_the_pods_inherited_pull_secrets_only_if_the_sidecar_has_pull_secrets() {
         let secrets = |bind_proxy: &BindProxy| {
             let inherited = ["own".to_owned(), "shared".to_owned()];
             let patch = patch(bind_proxy, &InjectArgs::default(), &inherited).unwrap();

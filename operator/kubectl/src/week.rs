@@ -58,7 +58,7 @@ mod tests {
     use super::summary;
 
     #[test]
-    fn a_report_is_summarized_in_one_line() {
+    fn the_weekly_report_of_prevented_lockouts_is_summarized_in_one_line() {
         let report = |lockouts: &str| {
             let devices =
                 r#"{"offenders": [{"name": "a", "source": "x"}, {"name": "a"}, {"name": "b"}], "truncated": false}"#;

@@ -28,7 +28,7 @@ fn reduced(annotations: &Value, sidecars: &Value) -> Pod {
 }
 
 #[test]
-fn reducing_an_application_pod_keeps_only_the_sidecar_which_then_determines_its_readiness() {
+fn a_watched_pod_is_stripped_down_to_its_sidecar_and_counts_as_ready_if_the_sidecar_is_ready() {
     let sidecars = json!([{"name": "bindproxy", "env": [{"name": REVISION_VARIABLE, "value": "a1"}]}]);
     let pod = json!(reduced(&json!({"note": "private"}), &sidecars));
     assert!(!pod.to_string().contains("private"), "{pod}");

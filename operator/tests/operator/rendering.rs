@@ -135,7 +135,7 @@ fn the_when_down_option_is_rendered_in_the_configuration_and_does_not_require_he
 }
 
 #[test]
-fn the_elsewhere_option_is_omitted_from_the_configuration_if_it_is_empty() {
+fn an_empty_list_in_the_spec_field_named_elsewhere_is_omitted_from_the_configuration() {
     let text = |places: &str| {
         let bind_proxy = stored(&format!("{MINIMAL}  directory: {{}}\n  elsewhere: {places}\n"));
         judge(&bind_proxy, &all_there(&bind_proxy)).expect("usable").configuration.text

@@ -39,7 +39,7 @@ fn file(config_map: &ConfigMap) -> Value {
 }
 
 #[test]
-fn an_inject_patch_saved_for_the_current_spec_gets_the_current_config_map_under_the_saved_name() {
+fn a_missing_config_map_that_a_saved_inject_patch_names_is_recreated_with_the_current_configuration() {
     let mut seen = 0;
     for entry in fs::read_dir(folder()).unwrap() {
         let text = fs::read_to_string(entry.unwrap().path()).unwrap();
@@ -105,7 +105,7 @@ fn a_config_map_restored_for_an_image_of_the_first_release_has_the_fields_that_i
 }
 
 #[test]
-fn optional_sections_are_omitted_if_the_saved_patch_does_not_mount_their_files() {
+fn a_restored_config_map_omits_optional_sections_whose_files_the_saved_inject_patch_does_not_mount() {
     let ours = with_patch_of(&wiki("").unwrap());
     let with = |spec: &str| {
         let bind_proxy = stored(&format!("metadata: {{name: wiki}}\nspec: {{mode: Sidecar, {spec}}}"));

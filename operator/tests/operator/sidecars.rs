@@ -126,7 +126,7 @@ fn only_a_change_that_needs_a_restart_gives_the_sidecar_a_new_revision() {
 }
 
 #[test]
-fn a_config_map_is_kept_while_mounted_or_recent_and_receives_compatible_changes() {
+fn an_old_config_map_is_kept_and_gets_compatible_changes_while_it_is_mounted_or_recent() {
     let mut ours = Ours::default();
     let mut names = Vec::new();
     for release in 0..15 {

@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_password_policy_control_is_added_once_and_only_where_it_is_understood() {
+    fn the_password_policy_control_is_added_once_and_only_to_ldap_v3_binds_with_a_password() {
         let with = Bind::simple(1, "cn=a", b"p").with_password_policy().unwrap();
         assert!(received(with.octets()).asks_for_password_policy());
         assert!(with.with_password_policy().is_none());

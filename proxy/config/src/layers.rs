@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn only_mappings_are_merged() {
+    fn only_yaml_mappings_are_merged_across_configuration_files() {
         merged(&["a: {b: 1, c: {d: 2}}", "a: {c: {e: 3}, b: 4}"], "a: {b: 4, c: {d: 2, e: 3}}");
         merged(&["a: [{b: 1}, {c: 2}]", "a: [{d: 3}]"], "a: [{d: 3}]");
         merged(&["a: 1", "a: {b: 2}"], "a: {b: 2}");

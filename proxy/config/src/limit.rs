@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_check_counts_values_as_the_yaml_parser_does() {
+    fn the_size_limit_check_counts_yaml_values_as_the_parser_does() {
         for text in [
             "a: [1, 2]",
             "a: &x 1\nb: *x",

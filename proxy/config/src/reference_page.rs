@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_option_that_the_reference_lists_first_as_common_exists() {
+    fn every_option_in_the_list_of_common_options_has_a_section_on_the_reference_page() {
         let page = reference_text().replace("[]\n", "\n");
         for key in COMMON {
             assert!(page.contains(&format!("## {key}\n")), "{key}");

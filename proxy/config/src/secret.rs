@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lengths_and_constant_keys_are_refused() {
+    fn keys_of_the_wrong_length_and_constant_keys_are_refused() {
         for length in [0, 1, 16, 31, 33, 34, 35, 43, 44, 64] {
             let contents: Vec<u8> = (0..length).map(|n| 128 + n).collect();
             assert_eq!(

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_supplied_old_password_distinguishes_a_change_from_a_reset_only_if_names_cannot_be_compared() {
+    fn the_old_password_tells_a_change_from_a_reset_only_if_the_bind_name_is_not_comparable_to_the_dn() {
         let (replace, exchange) = (&[(2, "unicodePwd")][..], &[(1, "unicodePwd"), (0, "unicodePwd")][..]);
         for (by, changes, kind) in [
             (named(b"UID=Alice, dc=corp"), replace, WriteKind::PasswordChange),

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flush_request_must_contain_exactly_a_name_or_all() {
+    fn a_flush_request_must_contain_either_the_name_field_or_the_all_field() {
         let cases = [
             (r#"{"name": "cn=a"}"#, Ok(FlushRequest::Name("cn=a".to_owned()))),
             (r#" {"all": true} "#, Ok(FlushRequest::All)),

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_check_mentions_how_long_a_source_is_blocked_only_if_that_lasts_for_hours() {
+    fn the_soft_lockout_check_mentions_how_long_a_source_is_blocked_only_if_that_is_two_hours_or_more() {
         for (lockout, extra_guesses, expected) in [
             (None, 40, Some("up to 24 hours;")),
             (Some(7 * 24 * HOUR), 1000, Some("up to 24 hours;")),
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn guesses_are_reported_with_and_without_the_proxy_and_a_missing_limit_is_a_warning() {
+    fn the_soft_lockout_check_compares_guess_rates_with_and_without_the_proxy_and_warns_if_unlimited() {
         let after_five = |window: Option<u64>, lock_time: Option<u64>| {
             let window = window.map(Duration::from_secs);
             Some(Lockout::After(LockoutPolicy { max_failures: 5, window, lockout: lock_time.map(Duration::from_secs) }))

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn no_member_waits_for_a_time_slice_while_all_members_are_present() {
+    fn members_take_turns_at_trying_passwords_only_while_a_member_is_missing() {
         let others = [("b", MemberState::Alive), ("c", MemberState::Left)];
         assert_eq!(pause(&report("a", &others), Tick(77)), None);
         assert_eq!(pause(&report("a", &[]), Tick(77)), None);

@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn binds_in_shadow_mode_and_enforced_binds_share_their_results() {
+    fn a_bind_result_seen_in_shadow_mode_updates_the_cache_that_enforcing_mode_uses() {
         let gate = &worker().shared.gate;
         let in_shadow = || begin(gate, true);
         let refused = |attempt| answer(gate, attempt, WRONG) == Some(true);

@@ -60,7 +60,7 @@ mod tests {
     use crate::worker::tests::worker;
 
     #[test]
-    fn the_right_to_send_a_bind_passes_over_thousands_of_waiting_clients_that_gave_up() {
+    fn a_bind_is_forwarded_at_once_after_thousands_of_identical_waiting_binds_were_abandoned() {
         let gate = &worker().shared.gate;
         let credential = gate.cache.hasher().credential(LdapVersion::V3, b"uid=alice", b"secret");
         let begin = || gate.present(b"uid=alice", b"secret").begin(&credential, Source::local(), Protection::default());

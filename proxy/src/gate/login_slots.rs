@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn binds_that_have_given_up_keep_no_slot() {
+    fn an_abandoned_bind_does_not_occupy_one_of_the_accounts_slots_for_concurrent_logins() {
         let slots = LoginSlots::default();
         let holder = granted(&slots, 1, 1);
         (0..100_000).for_each(|_| drop(queued(&slots, 1, 1)));

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_repeated_login_is_saved_only_by_the_periodic_write_or_together_with_an_urgent_change() {
+    fn a_cache_entry_that_was_only_refreshed_does_not_trigger_an_early_write_of_the_state_file() {
         let unsaved = Unsaved::default();
         unsaved.note(Refresh);
         assert_eq!([Change, Refresh, Refresh].map(|least| unsaved.take(least)), [None, Some(Refresh), None]);

@@ -181,7 +181,7 @@ fn process_metrics_are_those_of_this_process() {
 }
 
 #[test]
-fn operations_are_recognised_by_their_tag() {
+fn ldap_operations_are_classified_by_their_ber_tag() {
     let tags = [0x60, 0x42, 0x63, 0x66, 0x68, 0x4a, 0x6c, 0x6e, 0x50, 0x77];
     let told: Vec<Operation> = tags.into_iter().map(Operation::from_tag).collect();
     assert_eq!(told, Operation::ALL[..10]);

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_version_1_is_read_up_to_its_end() {
+    fn a_version_1_proxy_protocol_header_is_read_up_to_the_end_of_its_line() {
         let parse = |octets: &[u8]| super::parse(ProxyProtocolMode::V1, octets);
         let line = b"PROXY TCP4 192.0.2.7 10.0.0.1 12345 389\r\n";
         (0..line.len()).for_each(|end| assert_eq!(parse(&line[..end]), Ok(None), "{end}"));

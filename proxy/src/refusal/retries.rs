@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn health_checks_are_not_taken_for_retries_with_any_number_of_addresses_and_listeners() {
+    fn tcp_health_checks_are_not_mistaken_for_a_client_that_retries_after_failing_to_start_tls() {
         assert!(is_retrying([0, 1, 2, 3].map(|at| (1, "ldaps", at))));
         assert!(!is_retrying([0, 200, 400, 600].map(|at| (1, "ldaps", at))));
         assert!(!is_retrying([1, 2, 3, 4].map(|host| (host, "ldaps", 0))));

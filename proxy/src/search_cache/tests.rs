@@ -201,7 +201,7 @@ fn caching_stays_suspended_after_a_reload_while_a_write_is_unanswered() {
 }
 
 #[test]
-fn flushing_a_name_removes_the_answers_with_that_identity_or_base() {
+fn flushing_a_dn_removes_the_cached_searches_with_that_bind_dn_or_search_base() {
     for (name, stays) in [("cn=mail, dc=org", false), (GROUPS, false), ("cn=web,dc=org", true)] {
         let member = Member::new();
         assert!(member.keeps(&usual()));
@@ -231,7 +231,7 @@ fn a_search_waits_only_for_an_identical_search_whose_answer_can_still_be_cached(
 }
 
 #[test]
-fn a_new_answer_is_cached_even_if_all_others_are_in_use_and_outdated_answers_are_freed() {
+fn a_full_search_cache_evicts_answers_for_new_ones_and_frees_expired_answers() {
     let member = Member::new();
     assert!((0..1_000).all(|number| member.keeps(&search(&format!("a{number}"), &[], &[]))));
     assert!(member.has(&search("a900", &[], &[])) && !member.has(&search("a700", &[], &[])));
@@ -242,7 +242,7 @@ fn a_new_answer_is_cached_even_if_all_others_are_in_use_and_outdated_answers_are
 }
 
 #[test]
-fn an_answer_from_another_member_is_checked_like_a_local_one() {
+fn a_search_answer_from_another_member_is_validated_like_a_local_one_before_it_is_cached() {
     let (teller, member) = (Member::new(), Member::new());
     assert!(teller.keeps(&usual()));
     let Some(SearchUpdate::Answered(told)) = teller.outside.told.lock().pop() else { panic!() };
@@ -262,7 +262,7 @@ fn an_answer_from_another_member_is_checked_like_a_local_one() {
 }
 
 #[test]
-fn a_peer_write_with_a_wrong_clock_still_removes_answers_and_does_not_disable_caching() {
+fn a_write_reported_by_a_member_with_a_wrong_clock_invalidates_answers_without_disabling_the_cache() {
     for until in [Tick(1), Tick(u64::MAX)] {
         let member = Member::new();
         assert!(member.keeps(&usual()));

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_of_a_drain_fit_into_its_timeout() {
+    fn the_phases_of_a_graceful_shutdown_fit_into_the_drain_timeout() {
         for timeout in [0, 1, 2, 5, 8, 25, 600].map(Duration::from_secs) {
             for in_cluster in [false, true] {
                 let DrainTimes { hand_over, clients, notices, goodbye } = DrainTimes::of(timeout, in_cluster);

@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_go_one_at_a_time_unless_that_is_too_slow_and_the_server_has_just_accepted_the_password() {
+    fn service_account_logins_run_concurrently_only_if_their_queue_is_slow_and_one_has_just_succeeded() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         assert_eq!(attempts.permission("a", Preferred, ProcessTick(1)), LoginPermission::WithLease);
@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_long_wait_for_another_member_logins_run_concurrently_only_after_the_next_success() {
+    fn after_waiting_long_for_another_member_service_account_logins_run_concurrently_once_one_succeeds() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a".into(), ProcessTick(0));
         attempts.note_long_wait(Preferred, ProcessTick(300));
@@ -478,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn queued_logins_may_run_concurrently_only_if_even_the_fastest_login_time_would_delay_them_too_long() {
+    fn logins_run_concurrently_only_if_their_queue_would_take_too_long_even_at_the_fastest_measured_speed() {
         let permission = |logins: &[(&str, u64, u32)]| {
             let mut attempts = Attempts::default();
             for &(server, milliseconds, waiting) in logins {
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_logins_return_to_one_at_a_time_only_once_that_can_keep_up_with_the_load() {
+    fn service_account_logins_stay_concurrent_while_they_arrive_too_fast_to_run_one_at_a_time() {
         let free_until = |every_ms: usize| {
             let mut attempts = Attempts::default();
             attempts.note_slow_lease(Preferred, ProcessTick(0));
@@ -524,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_be_empty_is_retried_only_while_another_accepts_the_password() {
+    fn a_login_rejected_by_a_possibly_empty_server_is_retried_only_while_another_accepts_the_password() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
         let permissions = [59_999, 60_000].map(|at| {
@@ -536,7 +536,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_may_be_empty_is_retried_after_it_is_renamed() {
+    fn a_login_rejected_by_a_possibly_empty_server_is_retried_after_the_server_is_renamed() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Others), ProcessTick(0));
         attempts.accepted(&"a 192.0.2.1:389".into(), ProcessTick(60_000));
@@ -562,7 +562,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_accepted_elsewhere_is_retried_once_the_directory_no_longer_counts_its_failure() {
+    fn a_password_that_only_one_server_rejected_is_retried_there_after_the_directorys_failure_count_expires() {
         let mut attempts = Attempts::default();
         attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
         attempts.accepted(&"a".into(), ProcessTick(1));
@@ -605,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn removing_a_server_that_has_not_yet_rejected_a_changed_password_allows_no_new_attempt() {
+    fn a_rejected_password_is_not_retried_when_another_server_is_removed_from_the_configuration() {
         let mut attempts = Attempts::default();
         attempts.accepted(&"a 1".into(), ProcessTick(0));
         attempts.accepted(&"b 2".into(), ProcessTick(0));
@@ -622,7 +622,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_login_at_a_new_server_has_one_cache_key_on_all_members_unlike_that_at_the_old_server() {
+    fn all_members_use_the_same_fresh_cache_key_for_the_first_service_account_login_at_a_new_server() {
         let servers = ServerSet([7; 32]);
         let unmoved = accepted_at_old(None);
         let mut moved = accepted_at_old(None);
@@ -638,7 +638,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_change_repeated_after_a_rollback_allows_a_new_service_account_login_attempt() {
+    fn switching_servers_again_after_a_rollback_allows_a_new_service_account_login_attempt() {
         let [first, second] = [None, Some(ServerSet([1; 32]))].map(|rolled_back_to| {
             let mut attempts = accepted_at_old(rolled_back_to);
             attempts.note_new_servers(ServerSet([2; 32]));

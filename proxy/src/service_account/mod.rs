@@ -373,7 +373,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_search_gets_half_of_the_remaining_time_but_at_least_two_seconds() {
+    fn the_time_limit_of_a_search_is_half_the_time_until_its_deadline_but_at_least_two_seconds() {
         let limits = [0, 500, 3_000, 10_000].map(|millis| time_limit_seconds(Duration::from_millis(millis)));
         assert_eq!(limits, [2, 2, 2, 5]);
     }

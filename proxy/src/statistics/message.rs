@@ -135,12 +135,12 @@ mod tests {
     }
 
     #[test]
-    fn the_encoding_of_the_shadow_age_request_is_stable() {
+    fn the_encoding_of_the_request_for_a_members_time_in_shadow_mode_is_stable() {
         assert_eq!(encoded(&(Request::ShadowAge, Reply::ShadowAge(Age(5)))), [MARK, 8, 4, 5]);
     }
 
     #[test]
-    fn the_encoding_of_the_messages_about_missed_handovers_is_stable() {
+    fn the_encoding_of_the_messages_about_which_members_handed_over_their_statistics_is_stable() {
         let runs = || vec![NodeId(7)];
         let messages =
             (Request::HandedOverRuns(runs()), Request::WhichHandedOver(runs()), Reply::HandedOverRuns(runs()));

@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_user_header_counts_only_from_a_trusted_address_and_only_once() {
+    fn the_forwarded_user_header_is_accepted_only_from_a_trusted_address_and_only_if_not_repeated() {
         let proxy =
             ProxyLogin { user_header: "X-Forwarded-User".to_owned(), trusted_cidrs: vec!["10.0.0.5/32".to_owned()] };
         let login = |peer: &str, fields: &[_]| forwarded_login(&proxy, peer.parse().unwrap(), &headers(fields));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn our_cookie_is_found_among_others() {
+    fn the_status_pages_cookie_is_found_among_other_cookies() {
         let found = |value| cookie::find(&headers(&[("cookie", value)])).map(str::to_owned);
         assert_eq!(found("a=b; __Host-bindproxy=x.y; c=d").as_deref(), Some("x.y"));
         assert_eq!((found("a=__Host-bindproxy=x"), found("__Host-bindproxy2=x")), (None, None));

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn handshake_steps_per_event_loop_round_are_limited_and_get_more_time_if_other_work_does() {
+    fn tls_handshakes_get_a_limited_time_per_event_loop_round_that_grows_with_the_time_of_other_work() {
         let steps = |other_work_micros, step_micros| {
             let first = Round::after(Duration::from_micros(other_work_micros));
             let rounds =
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn handshakes_resume_when_the_queue_for_the_directory_is_short_or_the_pause_times_out() {
+    fn paused_tls_handshakes_resume_when_few_logins_wait_for_the_directory_or_the_pause_times_out() {
         let mut backpressure = Backpressure::default();
         let seen =
             [(63, 0), (64, 1), (63, 2), (64, 1_000), (900, 2_999), (900, 3_000), (64, 9_000), (0, 9_001), (64, 9_002)];

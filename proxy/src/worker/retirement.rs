@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_process_retires_after_its_connection_limit_plus_up_to_a_tenth() {
+    async fn the_process_exits_after_the_configured_number_of_client_connections_plus_up_to_a_tenth() {
         let retirement = Retirement::new(0.5);
         let is_due = async || tokio::time::timeout(Duration::from_millis(1), retirement.is_due()).await.is_ok();
         for _ in 0..104 {

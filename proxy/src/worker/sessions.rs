@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shortage_closes_only_the_idle_clients_that_hold_the_scarce_resource() {
+    fn when_connections_run_short_only_idle_clients_that_hold_the_scarce_kind_of_connection_are_closed() {
         let full = TimeLimits { upstream_is_nearly_full: true, ..CALM };
         assert_eq!(command_after(899, Phase::Idle, true, full), None);
         assert_eq!(command_after(900, Phase::Idle, true, full), Some(Command::CloseIdle));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configured_idle_timeout_applies_with_and_without_a_shortage() {
+    fn a_configured_idle_timeout_applies_whether_or_not_connections_run_short() {
         let minute = TimeLimits { idle: Some(Duration::from_secs(60)), ..CALM };
         assert_eq!(command_after(60, Phase::Idle, false, minute), Some(Command::CloseIdle));
         let never = TimeLimits { idle: Some(Duration::ZERO), clients_are_many: true, ..CALM };

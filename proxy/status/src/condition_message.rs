@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_messages_of_released_operators_are_understood() {
+    fn condition_messages_written_by_released_versions_of_the_operator_can_be_parsed() {
         assert_eq!(spec_warnings("the spec is valid"), None);
         assert_eq!(spec_warnings("the spec is valid; one; two"), Some("one; two"));
         assert_eq!(pod_remarks("3 of 3 pods are ready"), None);

@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_explanations_are_truncated_but_a_text_escaped_whole_is_not() {
+    fn names_and_explanations_are_truncated_when_escaped_but_the_function_whole_keeps_the_full_text() {
         let lengths = [safe, explanation, whole].map(|escape| escape(&"a".repeat(5_000)).chars().count());
         assert_eq!(lengths, [257, 1_025, 5_000]);
     }

@@ -321,7 +321,7 @@ fn explain_says_that_no_failed_login_came_through_the_proxy_only_if_every_member
 }
 
 #[test]
-fn explain_finds_a_device_on_a_member_that_has_a_thousand_busier_ones() {
+fn the_explain_command_finds_a_users_device_among_a_thousand_devices_with_more_failed_logins() {
     let cluster = Cluster::new(&[("corp-1", Manner::Same)]);
     (0..1_100).for_each(|number| cluster.member("corp-1").refused(&format!("cn=busy-{number}"), "one", 3));
     cluster.member("corp-1").refused(ALICE, "one", 2);
@@ -351,7 +351,7 @@ fn explain_accepts_the_short_hash_of_a_name_if_any_member_knows_it() {
 }
 
 #[test]
-fn offenders_are_summed_across_members_and_keep_their_names() {
+fn the_list_of_devices_with_repeated_failed_logins_sums_all_members_counts_and_shows_account_names() {
     let cluster = Cluster::usual();
     cluster.own.refused(ALICE, "one", 3);
     cluster.own.refused("cn=bob", "one", 4);
@@ -401,7 +401,7 @@ fn the_report_sums_the_counts_of_all_members() {
 }
 
 #[test]
-fn a_member_that_does_not_understand_a_query_counts_as_missing() {
+fn a_member_that_does_not_understand_an_admin_query_is_listed_as_not_having_answered() {
     let cluster = Cluster::new(&[("corp-1", Manner::Earlier), ("corp-2", Manner::Same)]);
     cluster.own.refused(ALICE, "one", 3);
     for path in ["/api/v1/offenders".to_owned(), format!("/api/v1/explain?name={ENCODED_ALICE}")] {
@@ -481,7 +481,7 @@ fn statusz_shows_the_members_but_none_of_their_cached_data() {
 /// Members send each other the names of offenders (accounts that keep getting incorrect passwords). All other messages
 /// that they exchange for the admin API contain only hashes.
 #[test]
-fn no_frame_between_members_holds_a_password_and_only_offenders_have_names() {
+fn members_exchange_no_passwords_and_only_the_names_of_accounts_that_keep_getting_wrong_passwords() {
     let cluster = Cluster::new(&[("corp-1", Manner::Same), ("corp-2", Manner::Same)]);
     for (member, password) in [("corp-1", "Passw0rd-s3cret"), ("corp-2", "0ther-s3cret")] {
         cluster.member(member).refused(ALICE, password, 5);

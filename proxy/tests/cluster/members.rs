@@ -94,7 +94,7 @@ async fn a_query_reaches_all_members_and_names_those_that_do_not_answer() {
 }
 
 #[tokio::test]
-async fn the_last_member_with_strict_coordination_coordinates_all_names() {
+async fn with_strict_coordination_the_only_remaining_member_takes_over_coordinating_all_login_names() {
     let directory = directory().await;
     let mut members = cluster(2, "Strict", &directory).await;
     let gone = members.pop().unwrap();
@@ -121,7 +121,7 @@ mod slow {
     /// Slow, because the first member waits for the second until its join times out.
     #[tokio::test]
     #[ignore = "make test-slow"]
-    async fn a_new_member_gets_all_entries_before_serving_and_a_leaving_member_is_not_suspected() {
+    async fn a_new_member_gets_the_whole_cache_before_serving_and_a_leaving_member_is_not_suspected_of_failure() {
         let directory = directory().await;
         let files = Arc::new(Scratch::new("members"));
         let cluster = Cluster::new(files.path(), CLUSTER, 2);

@@ -35,7 +35,7 @@ const FACTS: usize = 4_000;
 const ANSWERS: usize = 200;
 
 #[tokio::test]
-async fn a_frozen_member_is_suspected_although_its_connections_stay_open() {
+async fn a_frozen_member_is_suspected_of_failure_although_its_connections_stay_open() {
     let directory = directory().await;
     let files = Arc::new(Scratch::new("members"));
     let cluster = Cluster::new(files.path(), CLUSTER, 2);

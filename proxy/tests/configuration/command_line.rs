@@ -25,7 +25,7 @@ fn the_command_line_passes_the_checks_of_clap() {
 }
 
 #[test]
-fn check_prints_the_hash_and_exits_with_0() {
+fn the_check_command_prints_the_configuration_hash_and_exits_with_0() {
     let folder = Folder::furnished();
     folder.write("good.yaml", FULL);
     let hash = folder.load(FULL).unwrap().hash;

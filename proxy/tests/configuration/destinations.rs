@@ -102,7 +102,7 @@ impl Site {
 }
 
 #[test]
-fn the_token_is_not_sent_to_an_address_from_a_world_writable_file() {
+fn the_admin_token_is_not_sent_to_an_address_from_a_world_writable_configuration_file() {
     let site = Site::new();
     site.assert_used(&mut site.command(&["status"]));
     fs::set_permissions(site.folder.path().join("bindproxy.yaml"), Permissions::from_mode(0o666)).unwrap();
@@ -155,7 +155,7 @@ mod slow {
 
     #[test]
     #[ignore = "make test-slow"]
-    fn the_token_is_not_sent_to_an_address_from_a_file_of_another_user() {
+    fn the_admin_token_is_not_sent_to_an_address_from_another_users_configuration_file() {
         let site = Site::new();
         let [here, target] = ["bindproxy.yaml", "target.yaml"].map(|name| site.folder.path().join(name));
         chown(&here, Some(OTHER_USER), None).unwrap();

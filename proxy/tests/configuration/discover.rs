@@ -9,7 +9,7 @@ fn with(fields: &str) -> String {
 }
 
 #[test]
-fn each_mistake_in_discover_is_reported() {
+fn each_mistake_in_the_discover_section_of_an_upstream_is_reported() {
     let folder = Folder::furnished();
     for (fields, problem) in [
         (

@@ -102,7 +102,7 @@ fn the_sidecar_example_accepts_ldap_only_on_loopback_and_needs_no_secrets() {
 }
 
 #[test]
-fn each_example_shows_the_bind_response_preset_for_its_directory() {
+fn each_example_sets_the_bind_response_preset_that_matches_its_directory_product() {
     let folder = furnished();
     for (name, preset) in [
         ("openldap", config::VerdictPreset::OpenLdap),

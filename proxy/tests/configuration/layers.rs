@@ -86,7 +86,7 @@ fn a_problem_names_the_file_that_has_it() {
 }
 
 #[test]
-fn a_named_file_must_exist_and_may_be_empty() {
+fn an_explicitly_given_configuration_file_must_exist_but_may_be_empty() {
     let folder = Folder::furnished();
     folder.write("base.yaml", format!("{BASE}{}", NODE.lines().next().unwrap()));
     folder.write("empty.yaml", "# nothing yet\n");

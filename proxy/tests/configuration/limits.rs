@@ -43,7 +43,7 @@ fn each_exceeded_limit_is_stated_in_the_error() {
 }
 
 #[test]
-fn the_shown_configuration_names_the_file_of_each_of_a_thousand_sources_entries() {
+fn showing_the_configuration_names_the_file_of_origin_for_each_of_a_thousand_list_entries() {
     let folder = Folder::new();
     folder.write("c.yaml", format!("{BASE}sources:\n{}", sources(1_000, "name: Office")));
     let mut shown = Vec::new();

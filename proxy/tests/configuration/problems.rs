@@ -250,7 +250,7 @@ cache: {verdicts: {preset: AD, rules: [{code: 49, action: Deny}]}, requestPasswo
 }
 
 #[test]
-fn names() {
+fn invalid_and_duplicate_names_of_listeners_and_upstreams_are_reported() {
     expect(
         r#"listeners:
 - {name: a, address: "127.0.0.1:3389"}
@@ -494,7 +494,7 @@ upstreams:
 }
 
 #[test]
-fn upstream_tls() {
+fn invalid_upstream_tls_settings_are_reported() {
     expect(
         r#"listeners: [{name: a, address: "127.0.0.1:3389"}]
 upstreams:
@@ -533,7 +533,7 @@ upstreams:
 }
 
 #[test]
-fn lives() {
+fn zero_or_inconsistent_cache_ttls_are_reported() {
     expect(
         &format!("{BASE}{}", "cache: {firstTTLSeconds: 20, ttlSeconds: 10, maxTTLSeconds: 5}\n"),
         &[
@@ -566,7 +566,7 @@ fn lives() {
 }
 
 #[test]
-fn reserved_for_binds_must_leave_connections_for_clients_that_stay_connected() {
+fn the_connections_reserved_for_binds_must_leave_some_for_clients_that_stay_connected() {
     let with = |policy: &str| format!("{BASE}upstreamPolicy: {{{policy}}}\n");
     let folder = Folder::new();
     let kept = |policy: &str| folder.load(&with(policy)).unwrap().config.upstream_policy.connections_to_keep();
@@ -581,7 +581,7 @@ fn reserved_for_binds_must_leave_connections_for_clients_that_stay_connected() {
 }
 
 #[test]
-fn sharing() {
+fn invalid_connection_sharing_settings_are_reported() {
     expect(
         &format!("{BASE}upstreamPolicy: {{sharing: {{maxInFlight: 200}}}}\n"),
         &["upstreamPolicy.sharing.maxInFlight: 200 is out of range; use 1 to 90, because OpenLDAP closes a \
@@ -603,7 +603,7 @@ fn sharing() {
 }
 
 #[test]
-fn the_sharing_threshold_must_leave_room_for_shared_connections() {
+fn the_threshold_for_connection_sharing_must_be_below_the_number_of_unreserved_connections() {
     expect(
         &format!("{BASE}upstreamPolicy: {{sharing: {{aboveConnections: 984}}}}\n"),
         &["upstreamPolicy.sharing.aboveConnections: 984 leaves no room for shared connections; use a value below \
@@ -880,7 +880,7 @@ fn the_service_account_needs_both_a_name_and_a_password() {
 }
 
 #[test]
-fn soft_lockout_needs_account_state_tracking_and_a_failure_budget() {
+fn soft_lockout_needs_the_directory_section_and_a_reserve_of_failures_below_the_lockout_threshold() {
     for (text, problem) in [
         (
             "softLockout: {}",
@@ -929,7 +929,7 @@ applications:
 }
 
 #[test]
-fn each_entry_of_the_elsewhere_section_needs_a_unique_nonempty_name() {
+fn each_listed_system_that_verifies_passwords_outside_the_proxy_needs_a_unique_nonempty_name() {
     expect(
         &format!("{BASE}elsewhere: [{{name: Wi-Fi}}, {{name: ' '}}, {{name: VPN, hint: ' '}}, {{name: 'Wi-Fi '}}]\n"),
         &[

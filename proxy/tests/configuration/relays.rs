@@ -48,7 +48,7 @@ fn a_listener_must_refer_to_a_relay_that_exists() {
 }
 
 #[test]
-fn the_option_when_down_refuse_is_allowed_for_an_ldap_listener_but_not_for_a_relay() {
+fn refusing_clients_when_servers_are_down_can_be_set_for_an_ldap_listener_but_not_for_a_relay() {
     let expected = "listeners[0].whenDown: a relay has no directory servers; remove it";
     expect(&with("relay: mail, tls: TLS, whenDown: Refuse", MX), &[expected], &[]);
     let ldap = "listeners: [{name: a, address: '127.0.0.1:3389', whenDown: Refuse}]\nupstreams: [{name: b, host: localhost}]\n";

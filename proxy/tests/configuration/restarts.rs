@@ -26,7 +26,7 @@ fn unmarked(page: &str, mark: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_field_needs_a_restart_or_is_listed_as_reloaded() {
+fn every_configuration_field_is_listed_either_as_needing_a_restart_or_as_reloadable() {
     let mut fields = BTreeSet::from_iter(unmarked(&bindproxy::config::reference_text(), "*Needs a restart"));
     fields.extend(unmarked(include_str!("../../../docs/reference.md"), "*Replaces the pods"));
     let mut listed = BTreeSet::new();

@@ -28,7 +28,7 @@ fn an_admin_address_reachable_from_other_hosts_gets_no_warning() {
 }
 
 #[test]
-fn the_elsewhere_section_without_account_state_tracking_gets_a_warning() {
+fn listing_systems_that_bypass_the_proxy_gets_a_warning_without_the_directory_section() {
     let text = format!("{BASE}elsewhere: [{{name: Wi-Fi}}]\n");
     let warning = "elsewhere: without `directory`, the proxy cannot read the failure count, and never names these \
         places; configure `directory`, or remove this section";

@@ -19,7 +19,7 @@ use super::fixture::{program, start, status};
 use crate::cluster::world::{ALICE, CLUSTER, PATIENT, write};
 
 #[test]
-fn a_member_drains_in_order_and_its_admin_port_answers_until_the_end() {
+fn a_member_runs_its_shutdown_steps_in_order_and_its_admin_port_answers_until_the_end() {
     let directory = Directory::start_on_thread(Options::default()).unwrap();
     let hold = directory.hold(Match::bind().named(ALICE));
     let folder = Scratch::new("pod");

@@ -33,7 +33,7 @@ fn check(folder: &Scratch, arguments: &[&str], variables: &[(&str, &str)]) -> Ou
 }
 
 #[test]
-fn overrides_replace_the_values_of_the_file_without_changing_its_hash() {
+fn command_line_and_environment_overrides_replace_config_values_without_changing_the_config_hash() {
     let (folder, _) = furnished("0.0.0.0:7946", "{static: ['10.0.0.7:7946']}");
     let path = folder.join("bindproxy.yaml");
     let overrides = Overrides {

@@ -28,7 +28,7 @@ fn probe_within(limit: Duration, folder: &Scratch, arguments: &[&str]) -> (Optio
 }
 
 #[test]
-fn probe_reads_the_root_dse_behind_a_proxy() {
+fn the_probe_command_reads_the_root_dse_through_a_proxy() {
     let folder = Scratch::new("pod");
     let _files = Authority::new(folder.path()).server("tls", &[]);
     let _other = Authority::new(&folder.join("other"));
@@ -71,7 +71,7 @@ fn probe_reads_the_root_dse_behind_a_proxy() {
 }
 
 #[test]
-fn probe_fails_in_time_at_a_closed_port_and_at_a_silent_server() {
+fn the_probe_command_fails_in_time_at_a_closed_port_and_at_a_silent_server() {
     let folder = Scratch::new("pod");
     let nobody = free_address().to_string();
     let (status, line) = probe(&folder, &["--ldap", &nobody]);

@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partial_header_is_incomplete_but_another_protocol_is_garbage() {
+    fn a_partial_ldap_header_needs_more_bytes_but_an_http_request_is_an_error() {
         assert!(matches!(frame_length(&[0x30]), Ok(None)));
         assert!(matches!(frame_length(&[0x30, 0x82, 1]), Ok(None)));
         assert!(frame_length(b"GET / HTTP/1.1").is_err());

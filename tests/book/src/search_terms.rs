@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dotted_heading_gets_search_terms_and_keeps_its_anchor() {
+    fn a_heading_with_a_dotted_setting_name_gets_hidden_search_terms_and_keeps_its_anchor() {
         assert_eq!(
             added_to("## admin\nSee admin.address.\n### admin.tokenFile\n## spec.pod\n## spec.upstreams[].tls\n"),
             "## admin\nSee admin.address.\n\

@@ -128,7 +128,7 @@ mod tests {
     use crate::scratch::Scratch;
 
     #[test]
-    fn a_later_connection_from_the_same_port_is_attributed_only_its_own_searches() {
+    fn a_connection_that_reuses_a_client_port_is_not_matched_with_the_earlier_connections_logged_searches() {
         let (server, client, scratch) = (ports::free_address(), ports::free_address(), Scratch::new("leftovers"));
         let (listener, mut file) = (TcpListener::bind(server).unwrap(), File::create(scratch.join("log")).unwrap());
         let mut log = Log::of_file(Kind::Samba, server, scratch.join("log"));

@@ -137,7 +137,7 @@ mod tests {
     use super::lost;
 
     #[test]
-    fn missing_and_changed_fields_are_reported_and_added_ones_are_not() {
+    fn comparing_two_objects_reports_missing_and_changed_fields_but_not_added_ones() {
         let kept = json!({"a": {"b": 1, "added": true}, "list": [{"x": "y", "default": 1}, {"x": "z"}]});
         assert_eq!(lost(&json!({"a": {"b": 1}, "list": [{"x": "y"}, {"x": "z"}]}), &kept), Vec::<String>::new());
         let wanted = json!({"a": {"b": 2, "c": "d"}, "list": [{"x": "y"}]});

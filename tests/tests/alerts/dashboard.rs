@@ -133,7 +133,7 @@ fn every_panel_has_its_own_id_and_title_a_description_and_a_unit() {
 /// although its state is mapped to blue. And Grafana gives a missing value the color of the lowest threshold step, so
 /// "no data" would be green while all proxies are down.
 #[test]
-fn thresholds_do_not_color_named_states_or_missing_values() {
+fn panel_color_thresholds_do_not_apply_to_named_states_or_missing_values() {
     for panel in Dashboard::read().panels() {
         let (title, field) = (&panel["title"], &panel["fieldConfig"]["defaults"]);
         if field["color"]["mode"] == "thresholds" {
@@ -295,7 +295,7 @@ fn prevented_lockouts_are_summed_if_each_member_exports_its_share_of_the_cluster
 /// A member's local count of prevented lockouts is unreliable. It sees only its own failed binds, and misses the logins
 /// that other members handle between them.
 #[test]
-fn a_member_with_a_zero_share_of_the_clusters_prevented_lockouts_does_not_add_its_local_count() {
+fn a_members_local_count_of_prevented_lockouts_is_ignored_even_if_its_share_of_the_cluster_total_is_0() {
     let series = [
         (r#"bindproxy_cluster_joined{complete="true",bindproxy="corp",pod="0",instance="a"}"#, "1x5"),
         (r#"bindproxy_cluster_lockouts_prevented_total{bindproxy="corp",pod="0",instance="a"}"#, "0x5"),

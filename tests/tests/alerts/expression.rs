@@ -113,7 +113,7 @@ fn matchers<'a>(metric: &str, inside: &'a str) -> Result<(Selector, &'a str), St
 }
 
 #[test]
-fn metrics_matchers_and_labels_are_found() {
+fn parsing_a_promql_expression_finds_its_metrics_matchers_and_labels() {
     let expression = r#"histogram_quantile(0.99, sum by (pod, le) (rate(a_bucket{op="bind",le!~"1|2",$selector}[5m])))
         / on (pod) group_left (x) max_over_time(b{}[1d:5m]) > 1e3 and time() - c{d=~"\."} offset 1d >= 5"#;
     let found = Expression::parse(expression).expect("it can be read");

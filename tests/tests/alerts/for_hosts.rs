@@ -132,7 +132,7 @@ fn the_alerts_for_hosts_are_derived_from_the_alerts_of_the_chart() {
 }
 
 #[test]
-fn an_alert_is_omitted_only_if_it_is_marked_kubernetes_only() {
+fn an_alert_is_omitted_from_the_rules_for_hosts_only_if_it_is_marked_kubernetes_only() {
     let source = rules::text("proxy-alerts.yaml");
     let start = "  - alert: BindProxyCacheFull\n";
     let marked = source.replace(start, &format!("{start}    # kubernetes-only: A reason.\n"));

@@ -67,7 +67,7 @@ fn has(release: &str, chart: Chart) -> (String, String) {
 
 #[test]
 #[cfg_attr(lacks = "cluster", ignore = "needs a cluster")]
-fn the_crd_can_be_installed_first_and_stays_owned_by_its_release() {
+fn the_crd_chart_can_be_installed_first_and_its_helm_release_keeps_ownership_of_the_crd() {
     for helm in Helm::ALL {
         let mut server = Server::new();
         let name = format!("helm-{helm:?}").to_lowercase();

@@ -66,7 +66,7 @@ fn the_rendered_dashboard_equals_the_committed_file() {
 }
 
 #[test]
-fn the_render_mode_value_decides_if_an_object_without_its_crd_is_skipped_rendered_or_an_error() {
+fn render_mode_decides_whether_a_missing_monitoring_crd_skips_the_object_renders_it_or_fails() {
     for (value, kind) in [
         ("metrics.podMonitor", "PodMonitor"),
         ("metrics.serviceMonitor", "ServiceMonitor"),
@@ -86,7 +86,7 @@ fn the_render_mode_value_decides_if_an_object_without_its_crd_is_skipped_rendere
 
 /// If the two PodMonitors had different labels, kube-prometheus-stack would scrape the operator, but no proxy.
 #[test]
-fn the_manual_gives_both_pod_monitors_the_same_labels() {
+fn the_manual_gives_the_pod_monitors_of_the_operator_and_the_proxies_the_same_labels() {
     let page = fs::read_to_string(crate::helm::root().join("docs/operations-kubernetes.md")).unwrap();
     let (_, section) = page.split_once("\n## Monitoring\n").unwrap();
     let blocks = section.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());

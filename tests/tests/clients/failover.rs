@@ -220,7 +220,7 @@ fn sssd_does_not_go_offline_when_the_primary_is_frozen() {
 
 #[test]
 #[ignore = "a measurement"]
-fn beside_their_twins() {
+fn beside_their_twins_that_connect_directly_proxied_clients_recover_from_a_server_failure_within_30_s() {
     let programs =
         [Program::Sssd, Program::SssdAtOneAddress, Program::Nslcd, Program::Dovecot, Program::Apache, Program::Jndi];
     let mut late = Vec::new();

@@ -168,7 +168,7 @@ pub(crate) fn fill_pool(proxy: &Proxy, server: &Slapd) -> [Connection; 3] {
 }
 
 #[test]
-fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_primary_crashes() {
+fn a_primary_crash_during_a_user_listing_raises_an_ldap3_error_and_pgldapsync_drops_no_role() {
     fail_during_the_listing(|primary, network| {
         primary.stop();
         network.set(State::Refused);
@@ -176,14 +176,14 @@ fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_primary_crashes() {
 }
 
 #[test]
-fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_primary_pauses() {
+fn a_primary_pause_during_a_user_listing_raises_an_ldap3_error_and_pgldapsync_drops_no_role() {
     // Drop the traffic instead of freezing slapd. With a frozen slapd, the test's scripted `Front` would close its
     // connections after a while.
     fail_during_the_listing(|_, network| network.set(State::Silent));
 }
 
 #[test]
-fn ldap3_raises_and_pgldapsync_drops_no_role_when_the_upstream_connection_pool_is_full() {
+fn a_full_connection_pool_raises_an_ldap3_error_for_a_user_listing_and_pgldapsync_drops_no_role() {
     let server = server();
     let proxy = Configuration::in_front_of(&server.endpoint()).section("upstreamPolicy", SMALL_POOL).start();
     let programs = Programs::start(&proxy, &server);

@@ -89,12 +89,12 @@ fn applications_move_after(fault: State) {
 }
 
 #[test]
-fn apache_dovecot_and_postfix_leave_a_proxy_whose_connections_are_refused_or_reset() {
+fn apache_dovecot_and_postfix_switch_proxies_if_the_directory_refuses_or_resets_the_first_proxy() {
     applications_move_after(State::Refused);
     applications_move_after(State::Reset);
 }
 
 #[test]
-fn apache_dovecot_and_postfix_leave_a_proxy_whose_packets_are_dropped() {
+fn apache_dovecot_and_postfix_switch_proxies_if_the_first_proxys_packets_to_the_directory_are_dropped() {
     applications_move_after(State::Silent);
 }

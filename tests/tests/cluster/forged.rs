@@ -126,7 +126,7 @@ pub(crate) fn lab_with_a_listener() -> (Lab, Waiting) {
 /// The coordinating member's connections stay open, so binds for its names proceed only when the wait for its
 /// permission times out.
 #[test]
-fn binds_are_forwarded_without_permission_if_the_coordinating_member_answers_only_pings() {
+fn binds_are_still_forwarded_if_the_coordinating_member_answers_pings_but_not_permission_requests() {
     let (lab, coordinator) = lab_with_a_listener();
     // Enough names that the silent member coordinates some of them.
     for number in 0..60 {

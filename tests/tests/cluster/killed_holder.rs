@@ -16,7 +16,7 @@ const CLIENTS_OF_EACH_POD: usize = 2;
 /// No member can tell whether the directory counted the killed pod's bind, so the surviving pods repeat it: once in
 /// total, not once each.
 #[test]
-fn the_surviving_pods_repeat_each_bind_of_the_killed_pod_only_once_in_total() {
+fn a_bind_in_flight_at_a_killed_pod_is_forwarded_again_only_once_by_all_surviving_pods_together() {
     let names: Vec<String> = (0..NAMES).map(dn).collect();
     let directory = scripted_directory(NAMES);
     let mut lab = Lab::start(&Plan::new(3, directory.addr()).coordination("Strict").section("upstreamPolicy", PATIENT));

@@ -148,7 +148,7 @@ fn unread(proxy: &Proxy) -> Vec<Value> {
 }
 
 #[test]
-fn a_single_proxy_brings_its_whole_cache_into_the_cluster_whichever_member_starts_first() {
+fn a_standalone_proxy_that_becomes_a_member_shares_its_whole_cache_whichever_member_starts_first() {
     let site = Site::start(&Settings::default());
     for (number, (first, lead)) in
         [(Some(0), WRONG), (Some(1), WRONG), (Some(1), -WRONG), (None, WRONG)].into_iter().enumerate()

@@ -65,7 +65,7 @@ fn a_stale_password_reaches_the_directory_once_while_the_coordinating_member_ans
 /// The user changed the password at the directory, and every pod has the old one cached as known-good. With
 /// coordination between members, the old password reaches the directory once, not once through each pod.
 #[test]
-fn former_password_reaches_the_directory_once() {
+fn a_replaced_password_that_last_worked_at_every_pod_reaches_the_directory_only_once() {
     let lab = Lab::start(&strict_plan(3));
     let dns: Vec<String> = (0..6).map(|number| slapd().add_user(&format!("storm-changed-{number}"), "old")).collect();
     for dn in &dns {

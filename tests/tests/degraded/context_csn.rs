@@ -133,7 +133,7 @@ fn an_old_password_counts_once_behind_a_standby_that_uses_the_remoteauth_overlay
 }
 
 #[test]
-fn an_empty_search_result_from_a_standby_with_only_its_base_entry_is_withheld_from_anonymous_clients() {
+fn anonymous_clients_do_not_get_empty_search_results_from_a_standby_that_has_only_its_base_entry() {
     let (mut primary, standby) = (with_context_csn(), slapd(Settings { is_empty: true, ..Settings::default() }));
     front::add(&mut standby.admin(), SUFFIX, &[("objectClass", "domain")]);
     let both = Configuration::in_front_of(&primary.endpoint()).upstream("standby", &standby.endpoint(), "priority: 1");

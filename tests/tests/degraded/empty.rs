@@ -133,7 +133,7 @@ fn the_service_account_detects_an_empty_server_where_anonymous_clients_see_nothi
 }
 
 #[test]
-fn correct_passwords_work_when_the_server_with_entries_is_back_while_the_other_is_empty() {
+fn correct_passwords_work_again_once_the_only_server_that_is_not_empty_has_restarted() {
     let first = empty();
     let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
@@ -169,7 +169,7 @@ fn the_service_account_detects_that_389_ds_has_only_its_base_entry() {
 }
 
 #[test]
-fn a_server_whose_backend_is_down_is_detected_where_only_binds_show_it() {
+fn a_server_whose_database_is_unavailable_is_detected_even_if_only_binds_reveal_the_failure() {
     let mut first = slapd(Settings::default());
     let second = slapd(Settings::default());
     first.lose_link("require authc");

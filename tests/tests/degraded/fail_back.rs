@@ -21,7 +21,7 @@ use crate::server::{RIGHT, Server, slapd};
 use crate::site::{BRISK, Site, with_service_account};
 
 #[test]
-fn at_the_standby_a_client_is_disconnected_after_a_rejected_write_but_not_for_reading() {
+fn a_client_of_a_read_only_standby_is_disconnected_after_a_rejected_write_but_not_after_a_read() {
     for (refusal, sharing) in [(10, "mode: Off"), (53, "mode: SameCredentials, connections: 1, afterMilliseconds: 0")] {
         let primary = slapd(Settings::default());
         let read_only = match refusal {
@@ -51,7 +51,7 @@ fn at_the_standby_a_client_is_disconnected_after_a_rejected_write_but_not_for_re
 }
 
 #[test]
-fn a_client_whose_writes_the_standby_rejects_is_disconnected_after_5_s_if_it_never_pauses() {
+fn a_client_that_keeps_sending_writes_to_a_read_only_standby_is_disconnected_after_5_s() {
     let primary = slapd(Settings::default());
     let standby = standby();
     let mut servers = [primary, standby].map(Server::Slapd);
@@ -120,7 +120,7 @@ fn a_primary_that_looks_empty_to_anonymous_checks_is_used_after_the_standby_reje
 }
 
 #[test]
-fn clients_reconnecting_together_after_rejected_writes_all_reach_a_primary_that_hides_its_entries() {
+fn clients_whose_writes_the_standby_rejected_all_reconnect_to_a_primary_that_only_looks_empty() {
     let strict =
         Settings { access: vec!["to * by self write by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
@@ -158,7 +158,7 @@ impl Script for LogInTogether {
 }
 
 #[test]
-fn a_primary_that_hides_its_entries_is_tried_again_if_a_writing_client_could_not_reach_it() {
+fn a_primary_that_only_looks_empty_is_tried_again_for_writes_after_a_failed_connection_attempt() {
     let strict = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let primary = slapd(strict);
     let standby = standby();
@@ -190,7 +190,7 @@ fn a_primary_that_lacks_only_the_service_account_is_used_after_the_standby_rejec
 }
 
 #[test]
-fn after_a_rejected_write_an_empty_primary_is_tried_with_one_login_whose_rejection_is_withheld() {
+fn after_the_standby_rejects_a_write_one_login_tests_the_empty_primary_and_is_dropped_not_rejected() {
     let primary = slapd(Settings { is_empty: true, ..Settings::default() });
     let standby = standby();
     let (proxy, [writer, other]) = (two(&primary.endpoint(), &standby).start(), ["service", "person-0"].map(Slapd::dn));

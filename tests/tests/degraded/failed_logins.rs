@@ -105,7 +105,7 @@ fn correct_passwords_work_soon_after_the_outage_of_a_password_backend_that_both_
 }
 
 #[test]
-fn a_server_that_hides_its_entries_and_comes_back_empty_is_detected_by_its_rejections() {
+fn rejected_logins_reveal_that_a_server_is_empty_even_if_it_hides_its_entries_from_health_checks() {
     let mut servers = primary_and_standby("to * by users read by * none");
     let site = Site::new(&mut servers, false);
     let proxy = start(site.by_upstreams(), "");
@@ -146,7 +146,7 @@ fn a_server_whose_backend_hangs_is_skipped_when_another_accepts_a_login_that_has
 /// The forwarder imitates a Kubernetes Service, whose open connections stay with a pod even after the Service has
 /// dropped that pod.
 #[test]
-fn the_retry_of_a_known_good_password_avoids_pooled_connections_to_an_empty_directory_pod() {
+fn a_password_that_last_worked_is_not_retried_on_pooled_connections_to_an_empty_directory_pod() {
     let full = slapd(Settings::default());
     let empty = slapd(Settings { is_empty: true, ..Settings::default() });
     let service = Forwarder::start(full.endpoint().socket_address());

@@ -172,7 +172,7 @@ fn the_service_account_does_not_log_in_for_each_health_check() {
 }
 
 #[test]
-fn the_idle_connection_kept_for_a_distant_server_is_closed_if_the_server_was_only_slow_for_a_while() {
+fn the_spare_connection_kept_open_to_a_slow_server_is_closed_once_the_server_is_fast_again() {
     let server = slapd(Settings::default());
     let script = Arc::new(Sluggish(AtomicBool::new(true)));
     let front = Front::before(server.endpoint(), script.clone());
@@ -183,7 +183,7 @@ fn the_idle_connection_kept_for_a_distant_server_is_closed_if_the_server_was_onl
 }
 
 #[test]
-fn the_restart_of_a_distant_server_does_not_make_the_service_account_log_in_repeatedly() {
+fn the_restart_of_a_high_latency_server_does_not_make_the_service_account_log_in_repeatedly() {
     let server = slapd(Settings::default());
     let scratch = Scratch::new("reader");
     let front = Front::before(server.endpoint(), Arc::new(Sluggish(AtomicBool::new(true))));

@@ -184,7 +184,7 @@ fn after_a_mass_password_reset_each_phone_with_an_old_password_causes_at_most_th
 /// release, and that coordinates the binds of some names.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn after_a_password_backend_outage_one_successful_retry_lets_all_users_log_in_at_all_members() {
+fn after_a_password_backend_outage_one_users_successful_login_lets_all_users_log_in_at_all_members() {
     let previous = releases::previous().binary();
     let site = Site::of_programs(1, &[binary(), binary(), previous], 40, BRISK_TRIES, false);
     let fronts: Vec<Endpoint> = site.members.iter().map(Proxy::endpoint).collect();

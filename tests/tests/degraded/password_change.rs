@@ -72,7 +72,7 @@ fn new_password_works_afterwards(change: impl Fn(&str) -> Vec<u8>, client_waits:
 }
 
 #[test]
-fn the_new_password_works_after_the_proxy_has_given_up_on_the_change() {
+fn the_new_password_works_after_the_proxy_has_timed_out_waiting_for_the_password_change() {
     new_password_works_afterwards(|_| request::password_modify(None, Some(RIGHT), "new"), true, 0);
 }
 

@@ -93,7 +93,7 @@ fn stall_beside_standby(configure: fn(&Site<'_>) -> (Configuration, Option<Names
 
 /// The request timeout is so long that waiting for even a fraction of it would exceed the test's timeout.
 #[test]
-fn a_long_request_timeout_does_not_keep_logins_from_the_standby() {
+fn a_login_fails_over_from_a_frozen_primary_without_waiting_for_a_long_request_timeout() {
     let primary = Server::slapd();
     let standby = Server::slapd();
     let mut servers = [primary, standby];

@@ -80,7 +80,7 @@ fn no_client_can_change_its_password_on_a_server_that_a_forced_reload_has_remove
 }
 
 #[test]
-fn a_standby_that_is_down_prompts_no_advice_to_set_the_lockout_policy() {
+fn status_and_log_do_not_advise_setting_the_lockout_policy_just_because_a_standby_is_down() {
     let [primary, mut standby] = [(); 2].map(|()| slapd(Settings::default()));
     let scratch = Scratch::new("advice");
     let both = listing(&[("primary", &primary, 0), ("standby", &standby, 1)], &scratch);

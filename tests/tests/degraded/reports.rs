@@ -78,7 +78,7 @@ fn the_check_command_warns_of_a_skipped_server_in_the_same_words_as_the_proxy() 
 }
 
 #[test]
-fn the_check_command_warns_of_a_suffix_with_entries_on_only_one_server_but_not_of_equal_servers() {
+fn the_check_command_warns_if_a_suffix_has_entries_on_only_one_of_two_servers() {
     let server = slapd(Settings::default());
     let [empty, filled] = empty_and_filled();
     let warnings = |first: &Slapd| health_warnings(&two(&first.endpoint(), &filled).start());
@@ -91,7 +91,7 @@ fn the_check_command_warns_of_a_suffix_with_entries_on_only_one_server_but_not_o
 }
 
 #[test]
-fn a_pause_or_stop_of_a_server_that_has_worked_is_not_blamed_on_the_settings() {
+fn the_log_does_not_blame_the_configuration_when_a_server_that_worked_before_pauses_or_stops() {
     for (has_tls, is_paused) in [(true, true), (false, true), (true, false)] {
         let mut servers = [Server::slapd()];
         let site = Site::new(&mut servers, has_tls);

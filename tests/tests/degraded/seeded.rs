@@ -45,12 +45,12 @@ enum Protection {
 }
 
 #[test]
-fn openldap() {
+fn openldap_clients_are_served_again_after_random_server_failures() {
     promise_holds("openldap", &[1, 2, 3, 4], 3, Server::slapd);
 }
 
 #[test]
-fn directory_server_389() {
+fn directory_server_389_clients_are_served_again_after_random_server_failures() {
     promise_holds("directory_server_389", &[5], 2, Server::server_389);
 }
 

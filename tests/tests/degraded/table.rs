@@ -56,7 +56,7 @@ fn clients_are_served_again_after_every_kind_of_fault_at_the_first_server() {
 
 #[test]
 #[ignore = "a measurement, which needs haproxy"]
-fn beside_haproxy() {
+fn beside_haproxy_the_proxys_recovery_time_is_measured_for_each_kind_of_server_failure() {
     let column = |front| {
         side_by_side(&cases(), |start, illness| {
             served_again(front, start, illness).inspect_err(|report| println!("{front:?}, {illness:?}: {report}")).ok()

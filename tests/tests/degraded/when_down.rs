@@ -14,7 +14,7 @@ use crate::server::{RIGHT, slapd};
 use crate::site::BRISK;
 
 #[test]
-fn a_listener_that_refuses_makes_libldap_try_the_next_address_and_reopens_by_itself() {
+fn a_listener_closes_its_port_during_a_directory_outage_so_that_libldap_tries_the_next_address() {
     let mut server = slapd(Settings::default());
     let other = slapd(Settings::default());
     let (address, dn) = (ports::free_address(), Slapd::dn("person-0"));

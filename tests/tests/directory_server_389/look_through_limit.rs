@@ -23,7 +23,7 @@ const NAMES_OF_ALICE: [&str; 2] = ["alice", "alice@corp.example"];
 
 /// This test has its own server, because the look-through limit applies to the whole server.
 #[test]
-fn help_desk_tools_suggest_the_documented_fix_and_find_the_newest_accounts_once_it_is_applied() {
+fn help_desk_tools_suggest_a_fix_for_the_look_through_limit_and_find_new_accounts_once_it_is_applied() {
     let directory = &DirectoryServer389::start_without_tls();
     directory.turn_access_log_off();
     let set =

@@ -41,7 +41,7 @@ const QUIRKS: Quirks = Quirks {
 
 /// Unusual but legal LDAP requests get the same answers with and without the proxy.
 #[test]
-fn differential() {
+fn differential_test_gets_the_same_answers_with_and_without_the_proxy() {
     if differential::is_asked_for() {
         let mut own = DirectoryServer389::start();
         differential::compare(Server::Own(&mut own));

@@ -3,7 +3,7 @@
 use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, reset, set};
 
 #[test]
-fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
+fn following_the_advice_for_an_expired_password_or_a_disabled_account_lets_the_user_log_in() {
     assert_advice_works(&[
         Obstacle {
             user: "aged",

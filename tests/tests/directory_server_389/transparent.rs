@@ -26,7 +26,7 @@ fn the_refusal_of_an_expired_password_passes_unchanged() {
 }
 
 #[test]
-fn operations_of_389_ds_pass_unchanged() {
+fn answers_of_389_ds_to_searches_and_other_operations_pass_through_the_proxy_unchanged() {
     let (server, proxy) = setting();
     let dn = server.add_user("t-listed", "right");
     let all = || request::present("objectClass");

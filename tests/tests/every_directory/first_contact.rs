@@ -96,7 +96,7 @@ fn a_rejection_of_the_service_account_is_explained_in_plain_words() {
 }
 
 #[test]
-fn bases_and_groups_that_do_not_exist_are_reported() {
+fn the_check_command_reports_configured_base_dns_and_groups_that_do_not_exist() {
     let (dn, contact) = service_account("seeking-reader", "right");
     let suffix = &dn[dn.to_lowercase().find("dc=").expect("a domain")..];
     let (passes, output) = contact.check(&format!("  baseDNs: [{suffix}]\n"));

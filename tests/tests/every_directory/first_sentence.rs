@@ -80,7 +80,7 @@ fn explain_says_when_the_correct_password_is_throttled() {
 }
 
 #[test]
-fn a_proxy_that_started_after_the_lock_does_not_know_its_cause() {
+fn a_proxy_that_started_after_an_account_was_locked_reports_the_cause_as_unknown() {
     let (directory, before) = start(&[POLICY]);
     let dn = directory.add_user("told-restart", "right");
     lock_by_guesses(directory, &before.proxy, &dn, &dn);

@@ -87,7 +87,7 @@ fn the_directory_itself_counts_failures_and_locks_accounts() {
 /// The health check carries a marker by which the proxy recognizes its own check if it loops back. The marker must not
 /// change the answer.
 #[test]
-fn the_loop_marker_of_a_health_check_does_not_change_the_answer() {
+fn the_marker_that_detects_forwarding_loops_does_not_change_the_directorys_answer_to_a_health_check() {
     const ATTRIBUTE: &str = "supportedControl";
     let (directory, _) = setting();
     let mut connection = directory.endpoint().connect();

@@ -76,7 +76,7 @@ fn assert_told(proxy: &Proxy, dn: &str, [reason, advice]: [&str; 2]) {
 
 /// In Active Directory, a password reset alone leaves the account locked.
 #[test]
-fn after_a_lock_by_guesses_the_advice_is_to_unlock_whether_or_not_the_password_is_reset() {
+fn after_guesses_lock_an_account_the_advice_is_to_unlock_it_even_if_the_password_is_reset() {
     let (directory, reading) = start(&[]);
     let dn = directory.add_user("advised-unlock", "right");
     lock_by_guesses(directory, &reading.proxy, &dn, &dn);

@@ -99,7 +99,7 @@ fn choice(output: &str) -> Vec<&str> {
 }
 
 #[test]
-fn a_flush_of_several_people_lists_those_with_an_account_and_flushes_none() {
+fn a_flush_that_names_several_people_only_lists_their_accounts_and_clears_no_failures() {
     // A failure that expired while the commands run would look as if it had been flushed.
     let (directory, reading) = start(&[LONG_FIRST_TTL]);
     let proxy = &reading.proxy;

@@ -13,7 +13,7 @@ use super::settled::LONG_FIRST_TTL;
 use crate::QUIRKS;
 
 #[test]
-fn one_sentence_says_why_a_user_cannot_log_in() {
+fn the_first_sentence_of_the_explain_command_says_why_a_user_cannot_log_in() {
     let (directory, _) = setting();
     let service_account = directory.add_user("people-reader", "reader-password");
     (QUIRKS.let_read)(&service_account);

@@ -69,7 +69,7 @@ fn a_password_changed_at_the_server_is_accepted_at_once() {
 
 /// The proxy is not told of the password change. It infers the change when the password that last worked fails.
 #[test]
-fn a_new_password_that_had_failed_is_accepted_once_the_old_one_fails() {
+fn a_new_password_tried_before_the_change_is_accepted_once_the_directory_rejects_the_old_password() {
     let (directory, proxy) = setting();
     let dn = too_early(directory, &proxy.endpoint(), "changed-behind");
     change_at_the_server(directory, &dn);

@@ -27,7 +27,7 @@ pub(crate) fn unlock_as_advised(user: &str) -> String {
 }
 
 #[test]
-fn the_command_from_explain_and_the_manual_unlocks_the_account() {
+fn the_unlock_command_that_explain_and_the_manual_suggest_unlocks_the_account() {
     const USER: &str = "freed-by-command";
     assert_in_manual(&unlock_as_advised(USER), USER);
 }

@@ -14,7 +14,7 @@ use crate::QUIRKS;
 
 /// With the default TTLs, the proxy would refuse the new password for 15 minutes.
 #[test]
-fn a_password_that_was_wrong_before_is_accepted_after_a_change_elsewhere() {
+fn a_cached_wrong_password_is_accepted_after_it_is_set_directly_at_the_directory() {
     let (directory, reading) = start(&[]);
     let dn = account("changed-elsewhere");
     let front = reading.proxy.endpoint();

@@ -32,7 +32,7 @@ fn fixture(max_connections: u32) -> ([RunningDirectory; 2], Proxy) {
 }
 
 #[test]
-fn a_bind_waits_for_its_assigned_server_when_that_server_is_full() {
+fn a_bind_waits_for_the_server_assigned_to_its_name_when_that_server_has_no_free_connection() {
     let (directories, proxy) = fixture(1);
     let front = proxy.endpoint();
     let home = |name: &str| directories.iter().position(|directory| directory.binds(name) > 0).expect("a bind");
@@ -60,7 +60,7 @@ fn a_bind_waits_for_its_assigned_server_when_that_server_is_full() {
 
 /// The client would come back to the same server, so free capacity at the other server does not help it.
 #[test]
-fn the_log_reports_free_connections_only_if_the_clients_assigned_server_has_some() {
+fn the_log_says_that_connections_are_free_only_if_the_server_assigned_to_the_bind_name_has_some() {
     let (_directories, proxy) = fixture(4);
     let bound = || {
         let mut connection = proxy.endpoint().connect();

@@ -144,7 +144,7 @@ fn a_second_server_with_free_connections_is_used() {
 
 /// A slow bind occupies a directory connection, so the next login goes to the server that has a free one.
 #[test]
-fn a_second_server_takes_logins_while_binds_fill_the_first() {
+fn a_second_server_takes_logins_while_slow_binds_occupy_all_connections_to_the_first() {
     let (first, second, proxy) = two(&format!("{PATIENT}, maxConnections: 1"));
     let hold = first.hold(Match::bind().named(ALICE));
     thread::scope(|scope| {

@@ -49,7 +49,7 @@ fn wait_until_closed(proxy: &Proxy, times: usize) {
 }
 
 #[test]
-fn a_full_pool_does_not_close_the_port() {
+fn a_full_upstream_connection_pool_does_not_close_the_proxys_ldap_port() {
     let policy = |seconds| format!("maxConnections: 1, connectTimeoutSeconds: {seconds}, {STRICT_CHECKS}");
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &policy(60)));
     let mut holder = crowd::log_in(&proxy.endpoint(), ALICE, ALICE_PASSWORD);
@@ -84,7 +84,7 @@ fn binds_that_make_the_server_reset_the_connection_do_not_close_the_port() {
 }
 
 #[test]
-fn a_server_whose_root_dse_is_busy_does_not_close_the_port() {
+fn a_server_that_answers_root_dse_searches_with_busy_does_not_make_the_proxy_close_its_port() {
     let directory = directory();
     directory.script(|script| {
         script.when(Match::search().named(""), Behaviour::Result(ScriptedResult::code(51)));
@@ -98,7 +98,7 @@ fn a_server_whose_root_dse_is_busy_does_not_close_the_port() {
 }
 
 #[test]
-fn the_port_closes_and_reopens_without_health_checks() {
+fn the_ldap_port_closes_during_a_directory_outage_and_reopens_even_without_health_checks() {
     let (directory, proxy) = fixture();
     for round in 1..=2 {
         let mut client = proxy.endpoint().connect();
@@ -117,7 +117,7 @@ fn the_port_closes_and_reopens_without_health_checks() {
 
 /// A process that took the port would receive the clients' passwords.
 #[test]
-fn another_process_cannot_bind_the_closed_port() {
+fn another_process_cannot_take_the_ldap_port_while_the_proxy_keeps_it_closed() {
     let (directory, proxy) = fixture();
     // This idle client's connection uses the listener's port. It must not keep the proxy from reserving the closed
     // port, or from reopening it.
@@ -137,7 +137,7 @@ fn another_process_cannot_bind_the_closed_port() {
 }
 
 #[test]
-fn a_lost_shared_connection_closes_only_the_clients_that_wait_on_it() {
+fn losing_a_shared_directory_connection_disconnects_only_the_clients_that_await_an_answer_on_it() {
     let sharing = "sharing: {mode: SameCredentials, connections: 2, maxInFlight: 2, afterMilliseconds: 0}";
     let (directory, proxy) =
         fixture_with(|c| c.section("upstreamPolicy", &format!("{PATIENT}, {sharing}")).argument("--workers=1"));

@@ -69,7 +69,7 @@ fn a_duplicated_bind_response_does_not_authenticate_another_client() {
 
 /// The health check gets no answer, so the client's connection reads the rootDSE itself, under the client's message ID.
 #[test]
-fn extra_entries_for_the_root_dse_reach_no_client() {
+fn extra_entries_in_the_answer_to_the_proxys_own_root_dse_search_reach_no_client() {
     let (directory, hold) = (directory(), Hold::default());
     directory.script(|script| {
         let root = Match::search().named("");
@@ -85,7 +85,7 @@ fn extra_entries_for_the_root_dse_reach_no_client() {
 }
 
 #[test]
-fn a_reference_before_the_root_dse_leaves_the_server_healthy() {
+fn a_search_reference_before_the_root_dse_entry_does_not_fail_the_health_check() {
     let directory = directory();
     let reference = [&[0x73, 11, 4, 9][..], b"ldap://a/"].concat();
     let answer = vec![reference, message::search_entry("", &[]), message::result(0x65, 0, b"", b"", b"")];

@@ -28,7 +28,7 @@ fn refused(proxy: &Proxy, name: &str, password: &str) -> String {
 }
 
 #[test]
-fn other_directories_messages_for_an_incorrect_password_are_cached_and_similar_ones_are_not() {
+fn incorrect_password_messages_of_other_directory_products_are_cached_but_lockout_messages_are_not() {
     let (directory, proxy) = fixture();
     for (text, attempts) in [
         (format!("{APACHE_DS}{ALICE}").as_str(), 1),

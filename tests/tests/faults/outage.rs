@@ -119,7 +119,7 @@ fn without_any_server_the_proxy_starts_and_closes_every_port() {
 }
 
 #[test]
-fn with_when_down_set_to_answer_binds_get_unavailable_and_other_requests_close_the_connection() {
+fn a_listener_set_to_answer_during_outages_returns_unavailable_to_binds_and_closes_on_other_requests() {
     let closing = Endpoint::tcp(ports::free_address());
     let listener = format!("name: closing, address: '{}'", closing.socket_address());
     let proxy = without_any_server().answering_when_down().listener(&listener).start();

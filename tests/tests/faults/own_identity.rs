@@ -77,7 +77,7 @@ fn a_client_gets_nothing_but_the_root_dse_without_a_login() {
 
 /// Google's directory allows a customer four binds a second.
 #[test]
-fn logins_and_health_checks_cause_no_extra_bind() {
+fn logins_and_health_checks_cause_no_extra_bind_if_the_proxy_authenticates_by_certificate() {
     let policy = "connectTimeoutSeconds: 60, requestTimeoutSeconds: 60, healthCheck: {intervalSeconds: 1}";
     let Site { directory, proxy, _files } = site_with(2, "", policy);
     let checks = |count| {

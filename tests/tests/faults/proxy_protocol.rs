@@ -63,7 +63,7 @@ fn a_header_from_a_trusted_network_sets_the_client_address() {
 /// The PROXY protocol specification says to ignore the address family of a LOCAL header, so its addresses may be
 /// missing.
 #[test]
-fn a_local_header_with_a_family_and_no_addresses_is_accepted() {
+fn a_header_with_the_local_command_and_an_address_family_but_no_addresses_is_accepted() {
     let (_directory, _proxy, front) = start("127.0.0.0/8", "");
     for family in [0x11, 0x21, 0x31] {
         let mut header = local_header();

@@ -52,7 +52,7 @@ fn a_queued_client_is_closed_only_after_the_deadline() {
 }
 
 #[test]
-fn with_when_down_set_to_answer_a_queued_bind_gets_busy_and_can_be_repeated() {
+fn a_listener_set_to_answer_during_outages_returns_busy_to_a_bind_that_is_queued_for_too_long() {
     let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", ONE_CONNECTION).answering_when_down());
     let mut first = proxy.endpoint().connect();
     assert_eq!(first.bind(ALICE, ALICE_PASSWORD), 0);

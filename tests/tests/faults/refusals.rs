@@ -155,7 +155,7 @@ fn an_x509_version_1_certificate_is_reported_as_such_wherever_it_is_used() {
 }
 
 #[test]
-fn an_unrecognized_rejection_is_logged_with_a_suggested_rule_that_caches_it() {
+fn an_unrecognized_bind_rejection_is_logged_with_a_suggested_config_rule_for_caching_it() {
     for text in ["Wrong credentials", &format!("Bind failed: cannot authenticate user {ALICE}")] {
         let (directory, proxy) = fixture();
         directory.script(|script| {

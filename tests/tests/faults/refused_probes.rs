@@ -51,7 +51,7 @@ fn site(closes: bool, policy: &str) -> (RunningDirectory, Front, Proxy) {
 }
 
 #[test]
-fn logins_work_after_a_mistyped_password_and_an_idle_period() {
+fn logins_work_after_a_typo_and_an_idle_period_at_a_directory_that_refuses_anonymous_searches() {
     let sites = [site(true, CHECKED), site(true, PATIENT), site(false, CHECKED), site(false, PATIENT)];
     for (_, _, proxy) in &sites {
         assert_eq!(login(&proxy.endpoint(), BOB, "mistyped"), 49);

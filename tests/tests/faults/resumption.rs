@@ -101,7 +101,7 @@ fn a_session_is_not_resumed_at_a_proxy_with_another_certificate() {
 }
 
 #[test]
-fn without_a_hashing_key_and_with_tls_1_2_a_session_resumes_only_in_the_same_process() {
+fn a_tls_session_resumes_only_in_the_same_process_if_it_uses_tls_1_2_or_there_is_no_hashing_key() {
     let site = Site::new();
     for (keys, version) in [("", &TLS13), ("a", &TLS12)] {
         let [first, second] = [keys; 2].map(|keys| site.proxy(keys).start());

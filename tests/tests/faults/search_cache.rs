@@ -80,7 +80,7 @@ fn a_write_whose_connection_is_lost_invalidates_the_cache() {
 }
 
 #[test]
-fn identical_searches_are_answered_when_the_first_client_leaves_or_is_stuck() {
+fn searches_that_wait_for_an_identical_search_are_answered_even_if_it_hangs_or_its_client_leaves() {
     for leaves in [true, false] {
         let (directory, proxy) = fixture(op::SEARCH_REQUEST, SILENCE);
         let mut others: Vec<Connection> = (0..8).map(|_| proxy.endpoint().connect()).collect();
@@ -118,7 +118,7 @@ fn a_late_answer_to_an_abandoned_search_is_not_cached_for_another_search() {
 }
 
 #[test]
-fn an_answer_in_pieces_is_cached_and_a_hit_is_never_written_inside_another_message() {
+fn a_search_answer_that_arrives_in_pieces_is_cached_and_is_never_interrupted_by_a_cached_answer() {
     let trickle = || Behaviour::Trickle(Duration::from_millis(2));
     let (directory, proxy) = fixture(op::SEARCH_REQUEST, trickle());
     let mut client = proxy.endpoint().connect();

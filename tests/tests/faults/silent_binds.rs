@@ -28,7 +28,7 @@ fn a_server_that_answers_no_binds_stays_in_use_if_there_is_no_other() {
 }
 
 #[test]
-fn users_who_ignore_their_second_factor_cause_no_failover_for_other_users() {
+fn binds_that_hang_on_one_users_second_factor_cause_no_failover_for_other_users() {
     let (first, second, proxy) = two(POLICY);
     let _holds = [&first, &second].map(|server| server.hold(Match::bind().with_password(ALICE_PASSWORD)));
     assert_eq!([(); 3].map(|()| login_at_open_port(&proxy, ALICE, ALICE_PASSWORD)), [None; 3]);

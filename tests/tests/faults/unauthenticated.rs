@@ -57,7 +57,7 @@ fn a_request_that_trickles_in_too_slowly_ends_the_connection() {
 /// Together, the clients announce more bytes than the process allows for unauthenticated clients, and then send
 /// nothing.
 #[test]
-fn unfinished_large_requests_do_not_block_those_of_other_clients() {
+fn unfinished_large_requests_do_not_block_large_requests_of_other_clients() {
     let (_directory, proxy) =
         fixture_with(|c| c.section("limits", "messageTimeoutSeconds: 2").section("upstreamPolicy", PATIENT));
     let compare = request::compare(ALICE, "uid", &"x".repeat(250_000));

@@ -141,7 +141,7 @@ fn an_unreadable_password_policy_control_is_reported_until_it_is_no_longer_reque
 }
 
 #[test]
-fn the_check_command_sends_a_healthy_server_one_bind_however_it_answers_an_unknown_name() {
+fn the_check_command_sends_one_test_bind_and_accepts_the_usual_rejections_of_an_unknown_name() {
     let (directory, proxy) = fixture();
     for _ in 0..3 {
         assert_eq!(proxy.get("/api/v1/check").unwrap().0, 200);

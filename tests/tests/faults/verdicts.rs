@@ -74,7 +74,7 @@ fn only_the_active_directory_sub_codes_for_a_wrong_password_or_name_are_cached()
 
 /// The user may have been created a moment ago, so "no such user" is cached for `firstTTLSeconds` only.
 #[test]
-fn an_unknown_user_is_cached_for_a_short_time() {
+fn a_rejection_for_an_unknown_user_is_cached_for_a_short_time() {
     let (directory, proxy) = fixture_with(|c| c.section("cache", "ttlSeconds: 600, firstTTLSeconds: 1"));
     directory.script(|script| {
         script.when(Match::bind().named(ALICE), Behaviour::Result(active_directory("525")));
@@ -124,7 +124,7 @@ fn rejections_with_an_unknown_message_are_not_cached_unless_a_rule_says_so() {
 
 /// The whole result is replayed: matchedDN, diagnostic message and controls as they came.
 #[test]
-fn a_cached_refusal_equals_the_original() {
+fn a_rejection_from_the_cache_equals_the_directorys_original_answer() {
     let (directory, proxy) = fixture();
     let mut result = active_directory("52e");
     result.matched_dn = b"dc=example,dc=org".to_vec();

@@ -47,7 +47,7 @@ fn protect_with_init(namespace: &Namespace, directory: &Upstream, service_accoun
 }
 
 #[test]
-fn guesses_lock_no_account_and_a_wrong_secret_is_reported() {
+fn guesses_lock_no_account_and_a_wrong_service_account_password_is_reported() {
     with_namespace("account-state", |namespace| {
         let directory = Upstream::start(Settings::default());
         let slapd = &directory.slapd;

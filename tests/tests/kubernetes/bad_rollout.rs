@@ -34,7 +34,7 @@ fn wait_for_healthy_pods(proxies: &Proxies<'_>, count: i32) {
 }
 
 #[test]
-fn a_rollout_with_a_wrong_ca_stays_at_the_first_pod_despite_an_outage_eviction_and_scaling() {
+fn a_rollout_with_a_wrong_ca_stalls_at_one_pod_even_after_an_outage_an_eviction_or_scaling() {
     with_namespace("wrong-ca", |namespace| {
         let mut directory = Upstream::start(Settings::default());
         let alice = directory.slapd.add_user("alice", "right");

@@ -125,14 +125,14 @@ fn check(folder: &str, wrong: impl Fn(Answer, Vec<String>) -> Option<String> + S
 }
 
 #[test]
-fn valid_cases_are_accepted_without_a_warning() {
+fn valid_bind_proxy_manifests_are_accepted_without_a_warning() {
     check("accepted", |answer, _| {
         (!answer.done || !answer.errors.is_empty()).then(|| format!("{}{}", answer.output, answer.errors))
     });
 }
 
 #[test]
-fn invalid_cases_are_rejected_with_the_field_and_the_fix() {
+fn invalid_bind_proxy_manifests_are_rejected_with_an_error_that_names_the_field_and_the_fix() {
     check("refused", |answer, words| {
         if answer.done {
             return Some("was taken".to_owned());

@@ -29,7 +29,7 @@ const PERSON: &str = "soak-Perihelion";
 /// A stale password counts once, a correct one is never rejected, and no client gets 49 because of an upstream fault,
 /// or receives anything other than an answer. No output contains a password or a name.
 #[test]
-fn pods_that_die_at_random_change_nothing_for_clients() {
+fn clients_are_unaffected_when_proxy_pods_die_at_random() {
     with_namespace("soak", |namespace| {
         let own = namespace.cluster().is_own();
         let directory = Upstream::shared();

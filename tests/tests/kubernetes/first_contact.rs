@@ -6,7 +6,7 @@ use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 use bindproxy_tests::slapd::Settings;
 
 #[test]
-fn ready_is_false_with_an_untrusted_directory_and_stays_true_in_a_later_outage() {
+fn the_ready_condition_is_false_until_the_directory_is_first_reached_and_stays_true_in_an_outage() {
     with_namespace("first-contact", |namespace| {
         let mut directory = Upstream::start(Settings::default());
         namespace.config_map("directory", &[("ca.crt", &directory.ca())]);

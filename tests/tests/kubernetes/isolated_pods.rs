@@ -7,7 +7,7 @@ use bindproxy_tests::kubernetes::{Upstream, with_namespace};
 use bindproxy_tests::scratch::Scratch;
 
 #[test]
-fn with_an_expired_cluster_certificate_accounts_are_no_longer_reported_as_safe() {
+fn with_an_expired_cluster_certificate_the_status_says_that_accounts_are_not_safe_from_lockout() {
     with_namespace("isolated", |namespace| {
         let directory = Upstream::shared();
         let phone = directory.slapd.add_user("isolated", "right");

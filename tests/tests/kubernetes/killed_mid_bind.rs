@@ -28,7 +28,7 @@ fn no_client_hangs_when_its_pod_is_deleted_by_force() {
 /// Simulates a crash of the proxy. The client's connection is reset, and the container starts again in the same pod.
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn killed() {
+fn no_client_hangs_when_its_proxy_process_is_killed() {
     a_pod_ends("killed", |outcome| outcome == Outcome::Ended, |pod| pod.signal(Signal::KILL));
 }
 

@@ -36,7 +36,7 @@ const NOTICED: Duration = Duration::from_secs(180);
 /// This test runs concurrently with others, so no other test outside `without_others` may depend on whether the CRDs of
 /// the Prometheus operator and cert-manager exist.
 #[test]
-fn the_published_crds_keep_every_field_that_the_operator_writes() {
+fn the_prometheus_and_cert_manager_crds_drop_no_field_that_the_operator_writes() {
     with_namespace("others-kinds", |namespace| {
         let directory = Upstream::shared();
         let user = directory.slapd.add_user("others-kinds", "right");

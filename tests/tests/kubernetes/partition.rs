@@ -9,7 +9,7 @@ use bindproxy_tests::wait::Stopwatch;
 
 #[test]
 #[cfg_attr(lacks = "own_cluster", ignore = "needs a cluster that was started here")]
-fn a_partition_is_reported_and_replaces_no_pod() {
+fn a_network_partition_is_reported_and_causes_no_pod_to_be_replaced() {
     with_namespace("partition", |namespace| {
         let directory = Upstream::shared();
         let proxies = namespace.three_connected(directory);

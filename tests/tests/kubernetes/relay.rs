@@ -24,7 +24,7 @@ fn who_answers(relay: SocketAddr) -> Option<String> {
 }
 
 #[test]
-fn a_relay_port_forwards_to_the_first_server_that_answers() {
+fn a_tcp_relay_listener_forwards_connections_to_the_first_target_that_answers() {
     with_namespace("relay", |namespace| {
         let directory = upstream::scripted();
         let servers = format!("replicas: 2\nupstreams: [{}]", upstream::clear("dc1", directory.addr()));

@@ -11,7 +11,7 @@ const LOUD: &str = "secrecy-Meerschaum";
 /// This proves that the tests' search of the log for secrets works: a name appears in the log only if the pods are
 /// configured not to hide names, and a password does not appear even then.
 #[test]
-fn names_are_shown_only_if_the_spec_asks_for_them() {
+fn user_names_appear_in_logs_only_if_the_spec_disables_redaction() {
     with_namespace("secrecy", |namespace| {
         let directory = Upstream::shared();
         let upstream = directory.clear("dc1");

@@ -17,7 +17,7 @@ const MAX_ENTRIES: usize = 100_000;
 
 #[test]
 #[ignore = "takes a minute: make large-site"]
-fn invented_names_take_bounded_memory() {
+fn binds_with_invented_user_names_take_bounded_memory() {
     let repeated = options::accounts() / 2;
     let single = 3 * repeated;
     let tries = THRESHOLD.next_multiple_of(WORKERS);

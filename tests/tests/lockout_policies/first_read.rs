@@ -33,7 +33,7 @@ fn a_server_that_has_not_answered_yet_is_reported_as_pending_not_unprotected() {
 }
 
 #[test]
-fn a_mistyped_base_dn_is_not_blamed_on_access_rules_alone() {
+fn for_a_mistyped_base_dn_the_check_command_suggests_checking_base_dns_as_well_as_access_rules() {
     let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
     let check_with = |unit: &str| {

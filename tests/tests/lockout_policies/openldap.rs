@@ -34,7 +34,7 @@ fn add_under(slapd: &Slapd, name: &str, settings: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn one_hidden_attribute_fails_the_check_and_is_never_reported_as_safe() {
+fn one_unreadable_lockout_attribute_fails_the_check_command_and_accounts_are_reported_as_unprotected() {
     for (attribute, right, gap, words) in [
         ("pwdFailureTime", "none", "HiddenCounter", "hides how many failed binds"),
         ("pwdFailureTime", "search", "HiddenCounter", "hides how many failed binds"),
@@ -88,7 +88,7 @@ fn the_access_rule_documented_in_each_release_protects_accounts_and_passes_the_c
 }
 
 #[test]
-fn the_check_fails_if_policy_names_are_hidden_and_one_policy_is_unreadable() {
+fn the_check_command_fails_if_pwd_policy_subentry_is_hidden_and_one_policy_is_unreadable() {
     let hidden = ["to attrs=pwdPolicySubentry by * none", "to filter=(sn=closed) attrs=pwdLockout by * search", OPEN];
     let settings = Settings { access: hidden.map(str::to_owned).to_vec(), ..Settings::default() };
     let (slapd, service_account) = start(&settings);
@@ -99,7 +99,7 @@ fn the_check_fails_if_policy_names_are_hidden_and_one_policy_is_unreadable() {
 }
 
 #[test]
-fn a_single_hidden_account_is_detected_at_its_login_and_other_entries_are_ignored() {
+fn a_failure_count_hidden_for_one_account_is_detected_at_login_and_non_account_entries_are_ignored() {
     let only = "to filter=(|(uid=secret)(!(uid=*))) attrs=pwdFailureTime by * none";
     let (slapd, service_account) = with_rule(only);
     let alice = slapd.add_user("alice", "right");
@@ -175,7 +175,7 @@ fn a_configured_policy_does_not_cover_an_account_whose_own_policy_is_hidden() {
 }
 
 #[test]
-fn a_soft_lockout_reserve_that_shrinks_to_fit_the_threshold_is_reported_by_check_log_and_status() {
+fn the_proxy_reports_when_it_reduces_the_soft_lockout_reserve_setting_to_fit_the_lockout_threshold() {
     const TOLD: &str = "softLockout.reserve shrinks from 2 to 1";
     let slapd = Slapd::start(&Settings::default());
     let service_account = slapd.add_user("reader", PASSWORD);

@@ -82,7 +82,7 @@ fn a_fine_grained_policy_is_followed_or_reported_as_hidden() {
 /// Because Samba keeps its failure count when a lockout ends, soft lockout allows no new failures at that point. The
 /// simulation's model of the directory keeps the failures in the same way.
 #[test]
-fn failures_outlast_a_lockout_that_is_shorter_than_the_observation_window() {
+fn samba_keeps_its_failure_count_after_a_lockout_that_is_shorter_than_the_observation_window() {
     const SECOND: &str = "-10000000";
     let (samba, _turn) = with_threshold("2");
     let (dn, usual) = (samba.add_user("locked-twice", "right"), samba.admin().values(DOMAIN, "lockoutDuration"));
@@ -137,7 +137,7 @@ fn a_hidden_failure_count_of_one_account_is_not_treated_as_zero() {
 }
 
 #[test]
-fn a_second_reset_that_requires_a_password_change_is_detected() {
+fn a_second_password_reset_is_detected_although_both_resets_set_pwd_last_set_to_zero() {
     let (samba, _turn) = with_threshold("5");
     let (service_account, dn) = (samba.add_user("reset-reader", PASSWORD), samba.add_user("reset-twice", "right"));
     let reset = |password| {

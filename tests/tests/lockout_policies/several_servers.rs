@@ -24,7 +24,7 @@ fn status(proxy: &Proxy) -> Value {
 }
 
 #[test]
-fn a_server_that_never_locks_does_not_hide_one_that_does() {
+fn lockout_protection_is_reported_for_the_server_that_locks_accounts_if_another_server_never_does() {
     let [(lax, service_account), (strict, _)] = [start(), start()];
     front::replace(&mut lax.admin(), "cn=default,ou=policies,dc=example,dc=org", &[("pwdLockout", "FALSE")]);
     let both = Configuration::default().upstream("lax", &lax.endpoint(), "").upstream("strict", &strict.endpoint(), "");
@@ -36,7 +36,7 @@ fn a_server_that_never_locks_does_not_hide_one_that_does() {
 /// If the standby servers were queried one after the other, their timeouts would add up to far more than the test
 /// waits.
 #[test]
-fn silent_standby_servers_delay_the_first_safety_status_by_one_timeout_and_do_not_fail_a_later_server() {
+fn unresponsive_standby_servers_together_delay_the_lockout_protection_status_by_only_one_timeout() {
     let (slapd, service_account) = start();
     let links: Vec<Forwarder> = (0..20).map(|_| Forwarder::start(slapd.endpoint().socket_address())).collect();
     let mut configuration = Configuration::default().upstream("primary", &slapd.endpoint(), "");

@@ -33,7 +33,7 @@ fn assert_shared_out(homes: &[usize]) {
 
 /// Half of the names bind on separate connections, and the other half on one long-lived connection.
 #[test]
-fn one_server_counts_all_failures_of_a_name() {
+fn all_failed_binds_of_a_name_go_to_the_same_directory_server() {
     let directories = directories();
     let proxy = proxy(directories, 1);
     let names = directories.add_users("guessed", NAMES);

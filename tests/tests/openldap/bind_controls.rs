@@ -22,7 +22,7 @@ fn binds_with_the_password_policy_control_are_protected_whether_or_not_it_is_cri
 }
 
 #[test]
-fn a_rejection_with_an_unknown_control_is_replayed_only_for_the_same_control() {
+fn a_cached_rejection_of_a_bind_with_an_unknown_control_applies_only_to_binds_with_that_control() {
     let (slapd, proxy) = setting();
     let dn = slapd.add_user("unknown-control", "right");
     let unknown = |value: &[u8]| vec![request::control("1.2.3.4", false, Some(value))];

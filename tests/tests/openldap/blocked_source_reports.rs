@@ -113,7 +113,7 @@ fn explain_names_the_blocked_application_and_each_of_its_statements_is_true() {
 }
 
 #[test]
-fn explain_says_when_all_applications_are_blocked_and_when_a_new_password_has_ended_that() {
+fn explain_says_when_all_applications_are_blocked_and_when_a_new_password_has_unblocked_them() {
     let slapd = directory("1800");
     let proxy = start(&protecting(&slapd, ""));
     guess_from_everywhere(&proxy);
@@ -136,7 +136,7 @@ fn explain_says_when_all_applications_are_blocked_and_when_a_new_password_has_en
 }
 
 #[test]
-fn a_member_that_has_seen_no_guess_reports_the_block_and_the_cluster_writes_one_audit_event() {
+fn a_blocked_source_is_reported_by_every_cluster_member_but_causes_only_one_audit_event() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());
@@ -174,7 +174,7 @@ fn events(files: &Scratch) -> Vec<Value> {
 }
 
 #[test]
-fn blocking_one_source_and_blocking_all_each_cause_an_audit_event_and_their_binds_are_logged() {
+fn blocking_one_source_or_all_sources_causes_an_audit_event_and_the_rejected_binds_are_logged() {
     let slapd = directory("1800");
     let files = Scratch::new("stopped");
     let audit = format!("format: OCSF, operations: [Logins], output: {{file: {}}}", files.join("audit").display());
@@ -218,7 +218,7 @@ fn the_status_page_names_the_blocked_application() {
 }
 
 #[test]
-fn check_prints_the_number_of_allowed_guesses_from_the_manual_and_warns_only_without_a_guess_limit() {
+fn check_prints_the_same_guess_limit_as_the_manual_and_warns_only_if_there_is_no_limit() {
     let slapd = directory("1800");
     let about_guesses = |soft_lockout: &str| {
         let (status, output) = check(&protecting(&slapd, soft_lockout).start());

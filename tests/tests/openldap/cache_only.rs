@@ -15,7 +15,7 @@ fn startup_log(proxy: &Proxy) -> String {
 }
 
 #[test]
-fn check_warns_a_cache_only_setup_with_the_time_until_a_lockout_and_the_configuration_line_to_add() {
+fn with_only_the_cache_enabled_check_warns_how_soon_an_account_can_lock_and_what_to_configure() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let cache_only = Configuration::in_front_of(&slapd.endpoint());

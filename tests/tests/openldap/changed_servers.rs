@@ -90,7 +90,7 @@ fn logins_keep_working_after_a_reload_with_a_mistake_in_any_upstream_field() {
 }
 
 #[test]
-fn a_pending_server_change_does_not_affect_the_servers_in_use_or_fail_a_service_account_login() {
+fn a_reloaded_upstream_that_does_not_work_yet_affects_neither_clients_nor_the_service_account() {
     let slapd = with_alice(&Settings::default());
     let readers = [slapd.add_user("reader", "first"), slapd.add_user("next-reader", "second")];
     let files = Scratch::new("reader");

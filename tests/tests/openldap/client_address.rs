@@ -32,7 +32,7 @@ fn read(dn: &str) -> Vec<u8> {
 }
 
 #[test]
-fn binds_and_searches_name_the_client() {
+fn forwarded_binds_and_searches_tell_the_directory_the_client_address() {
     let slapd = Slapd::start(&Settings::default());
     let of_client = format!("[IP={CLIENT} NAME=lb USERNAME={CLIENT}]");
     // For each line about an operation on this entry, whether it names the client.

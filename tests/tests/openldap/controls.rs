@@ -137,7 +137,7 @@ fn the_directorys_size_limit_ends_a_search() {
 }
 
 #[test]
-fn without_the_soft_lockout_different_guesses_lock_at_the_threshold() {
+fn without_soft_lockout_different_guesses_lock_the_account_at_the_directorys_threshold() {
     let site = Site::start(&Settings::default());
     let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("upstreamPolicy", PATIENT);
     let (plain, reading) = (configuration.start(), guessing::start(&configuration.section("directory", "")));

@@ -9,7 +9,7 @@ use bindproxy_tests::stale_device::login;
 use serde_json::Value;
 
 #[test]
-fn guesses_and_an_old_password_can_be_told_apart() {
+fn explain_lists_a_guessing_attacker_and_a_phone_with_an_old_password_separately() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("two-devices", "right");

@@ -91,7 +91,7 @@ fn failures_that_bypass_the_proxy_are_reported_from_the_second_one_on() {
 }
 
 #[test]
-fn a_lockout_by_failures_that_bypass_the_proxy_is_not_blamed_on_a_bind() {
+fn explain_does_not_claim_that_failures_that_bypassed_the_proxy_came_from_ldap_binds() {
     let (slapd, alice) = directory(3, &Settings::default());
     let proxy = reading(&slapd).start();
     assert_eq!(login(&proxy.endpoint(), &alice, "right"), 0);
@@ -105,7 +105,7 @@ fn a_lockout_by_failures_that_bypass_the_proxy_is_not_blamed_on_a_bind() {
 }
 
 #[test]
-fn a_reload_adds_the_configured_systems_that_bypass_the_proxy_and_their_hints_to_explain() {
+fn after_a_reload_explain_suggests_checking_the_configured_systems_that_bypass_the_proxy() {
     let (slapd, alice) = directory(10, &Settings::default());
     let unsafe_login = slapd.add_user("a$(id)", "right");
     let proxy = reading(&slapd).start();
@@ -123,7 +123,7 @@ fn a_reload_adds_the_configured_systems_that_bypass_the_proxy_and_their_hints_to
 }
 
 #[test]
-fn three_repeated_wrong_passwords_are_reported_as_old_devices_until_guesses_join_them() {
+fn explain_reports_three_repeated_wrong_passwords_as_three_devices_until_it_also_sees_guessing() {
     let (slapd, alice) = directory(10, &Settings::default());
     let proxy = reading(&slapd).start();
     let tokens = ["phone", "tablet", "laptop"];
@@ -138,7 +138,7 @@ fn three_repeated_wrong_passwords_are_reported_as_old_devices_until_guesses_join
 }
 
 #[test]
-fn repeated_wrong_passwords_are_reported_as_devices_even_if_they_lock_the_account_or_are_throttled() {
+fn repeated_wrong_passwords_are_attributed_to_devices_even_if_they_lock_the_account_or_are_throttled() {
     let (slapd, alice) = directory(3, &Settings::default());
     let bob = slapd.add_user("bob", "right");
     let (plain, soft) = (reading(&slapd).start(), reading(&slapd).section("softLockout", "reserve: 2").start());
@@ -280,7 +280,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_server_whose_clock_is_ahead_does_not_make_known_failures_look_old() {
+    fn a_directory_clock_that_is_ahead_does_not_make_forwarded_failures_seem_to_bypass_the_proxy() {
         let (slapd, alice) = directory(10, &Settings { clock_lead: 600, ..Settings::default() });
         let files = Scratch::new("elsewhere-clock");
         let [first, second] = two_members(&reading(&slapd).section("elsewhere", PLACES), &files);

@@ -86,7 +86,7 @@ fn the_check_fails_exactly_when_a_login_fails_whatever_the_root_dse_returns() {
 }
 
 #[test]
-fn a_filter_for_people_that_matches_no_user_gets_a_warning() {
+fn a_configured_user_search_filter_that_matches_no_user_gets_a_warning() {
     let slapd = Slapd::shared();
     slapd.add_user("one-of-the-people", "right");
     for (filter, warnings) in [("(uid=%s)", 2), ("(objectClass=posixAccount)", 1), ("(objectClass=inetOrgPerson)", 0)] {

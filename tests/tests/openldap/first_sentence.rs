@@ -100,7 +100,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn many_other_failures_neither_hide_guesses_nor_make_a_typo_look_like_an_old_password() {
+    fn explain_still_recognizes_guesses_and_typos_after_a_flood_of_failures_for_other_names() {
         let slapd = Slapd::start(&Settings::default());
         let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
         let [guessed, slipped] = ["guessed", "slipped"].map(|user| slapd.add_user(user, "right"));

@@ -42,7 +42,7 @@ fn the_full_table_warning_comes_before_the_first_name_is_evicted_and_ends_after_
 
 /// The manual's capacity calculations rely on these numbers.
 #[test]
-fn status_shows_that_one_login_uses_two_entries_of_the_capacity_for_account_records() {
+fn status_shows_that_one_login_uses_two_entries_in_the_proxys_table_of_account_records() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("recorded", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();

@@ -54,7 +54,7 @@ fn a_password_that_is_set_during_a_key_rotation_passes_soft_lockout_although_it_
 }
 
 #[test]
-fn members_without_a_common_key_are_reported_as_not_safe_except_during_a_rotation() {
+fn members_without_a_common_hashing_key_report_a_lockout_risk_except_during_a_key_rotation() {
     let slapd = Slapd::start(&Settings::default());
     let files = Scratch::new("different-keys");
     slapd.add_user("alice", "right");

@@ -147,7 +147,7 @@ fn all_spellings_of_a_dn_are_reported_as_one_person() {
 }
 
 #[test]
-fn a_failing_name_without_an_account_is_not_matched_to_a_longer_name() {
+fn explain_does_not_match_a_name_without_an_account_to_an_account_whose_name_contains_it() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("joann", "right");
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("directory", "").start();
@@ -157,7 +157,7 @@ fn a_failing_name_without_an_account_is_not_matched_to_a_longer_name() {
 }
 
 #[test]
-fn a_password_rejected_without_being_forwarded_logs_one_line_for_each_cause() {
+fn each_reason_for_rejecting_passwords_without_forwarding_them_is_logged_only_once() {
     let slapd = Slapd::start(&Settings::default());
     let names = ["a", "b", "c", "d", "e"].map(|name| slapd.add_user(name, "right"));
     let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "");

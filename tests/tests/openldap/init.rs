@@ -434,7 +434,7 @@ fn a_base_dn_that_does_not_exist_is_an_error() {
 }
 
 #[test]
-fn a_server_that_is_closed_to_anonymous_clients_needs_a_service_account() {
+fn init_advises_a_service_account_if_the_server_is_closed_to_anonymous_clients() {
     let global = "access to * by users read by * auth";
     let (slapd, _) = start(&Settings { global, access: vec!["to * by users read".to_owned()], ..Settings::default() });
     let report = Init::default().succeed(&server(&slapd.ldaps()));

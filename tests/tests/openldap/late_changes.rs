@@ -43,7 +43,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_password_that_is_set_after_a_referral_works_within_first_ttl_seconds() {
+    fn a_password_change_that_a_replica_refers_to_its_provider_takes_effect_within_first_ttl_seconds() {
         let provider = Slapd::start(&Settings { provides_sync: true, ..Settings::default() });
         let accounts =
             [("clear", "new"), ("hashed", HASHED)].map(|(uid, value)| (provider.add_user(uid, "former"), value));

@@ -60,7 +60,7 @@ fn a_policy_discovery_that_timed_out_during_a_login_does_not_make_explain_fail()
 }
 
 #[test]
-fn after_an_account_read_times_out_no_prevented_lockout_is_counted_by_another_accounts_policy() {
+fn the_prevented_lockouts_metric_does_not_use_another_accounts_threshold_if_an_account_read_times_out() {
     let slapd = directory("1800");
     let strict = [
         ("objectClass", "device"),

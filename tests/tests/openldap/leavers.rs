@@ -60,7 +60,7 @@ fn stop(mut proxy: Proxy) {
 }
 
 #[test]
-fn only_deleting_the_state_file_removes_a_password_hash_and_after_a_rotation_it_needs_the_old_key() {
+fn a_deleted_users_password_hash_stays_in_the_state_file_under_the_old_key_until_the_file_is_deleted() {
     let host = Host::start();
     let Host { site, old, new, .. } = &host;
     let proxy = guessing::start(&host.with_keys("old", None));
@@ -100,7 +100,7 @@ fn after_a_key_rotation_without_any_login_the_state_file_opens_with_the_new_key(
 }
 
 #[test]
-fn explain_does_not_claim_to_know_a_correct_password_that_a_key_rotation_has_lost() {
+fn explain_does_not_claim_to_know_the_correct_password_after_a_key_rotation_has_lost_its_hash() {
     let host = Host::start();
     let proxy = guessing::start(&host.with_keys("old", None));
     let front = proxy.endpoint();

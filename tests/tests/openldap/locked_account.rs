@@ -23,7 +23,7 @@ fn cost(slapd: &Slapd, proxy: &Proxy, dn: &str, password: &str) -> (usize, usize
 }
 
 #[test]
-fn with_account_state_tracking_every_password_causes_the_same_directory_requests() {
+fn right_and_wrong_passwords_for_a_locked_account_cause_the_same_directory_requests() {
     let site = Site::start(&Settings::default());
     for (user, configuration) in [("tracked", tracking(&site)), ("soft", site.soft_lockout(""))] {
         let proxy = guessing::start(&configuration);
@@ -78,7 +78,7 @@ fn with_the_cache_alone_repeating_the_guesses_does_not_reveal_the_correct_passwo
 }
 
 #[test]
-fn the_first_rejection_causes_the_same_directory_requests_for_a_name_without_an_account() {
+fn a_first_failed_bind_causes_the_same_directory_requests_whether_or_not_the_account_exists() {
     let site = Site::start(&Settings::default());
     for (user, configuration) in [("tracked", tracking(&site)), ("soft", site.soft_lockout(""))] {
         let proxy = guessing::start(&configuration);

@@ -66,7 +66,7 @@ pub(crate) fn expect_to_leave(mut client: Connection) {
 }
 
 #[test]
-fn after_sighup_a_client_finishes_paging_and_leaves_a_removed_server_even_if_no_other_works() {
+fn a_client_finishes_its_paged_search_before_it_is_disconnected_from_a_removed_server() {
     let old = with_alice(&Settings::default());
     old.add_user("bob", "right");
     let proxy = in_front_of(&old.endpoint()).start();
@@ -272,7 +272,7 @@ fn a_new_service_account_password_is_not_used_while_the_change_of_servers_is_pen
 }
 
 #[test]
-fn a_service_account_password_that_arrives_before_the_server_change_gets_one_more_attempt() {
+fn a_new_service_account_password_that_the_old_server_rejected_is_tried_again_at_the_new_server() {
     let site = Move::start();
     site.files.write("password", "new password");
     wait::until_true("the failure", PATIENCE, || site.old.refused_binds(&Slapd::dn("reader")) == 1);
@@ -305,7 +305,7 @@ fn a_bind_that_fails_during_a_server_change_does_not_send_the_new_service_passwo
 }
 
 #[test]
-fn members_that_switch_servers_one_at_a_time_try_the_old_password_once_and_keep_reading_accounts() {
+fn members_that_switch_servers_one_by_one_send_an_outdated_service_account_password_only_once() {
     let Move { old, new, files, .. } = Move::start();
     let cluster = Cluster::new(files.path(), "corp", 3);
     let configuration =

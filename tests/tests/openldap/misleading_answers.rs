@@ -61,7 +61,7 @@ fn sign_in(proxy: &Proxy, page: SocketAddr, name: &str) -> String {
 }
 
 #[test]
-fn the_printed_access_rule_is_enough_to_find_people_and_let_them_sign_in() {
+fn the_access_rule_that_check_prints_is_enough_for_user_searches_and_status_page_logins() {
     let closed = "to * by anonymous auth by * none".to_owned();
     let mut slapd = Slapd::start(&Settings { access: vec![closed.clone()], ..Settings::default() });
     let service_account = slapd.add_user("reader", RIGHT);

@@ -67,7 +67,7 @@ fn the_rejection_of_an_expired_password_with_the_netscape_control_is_not_cached(
 /// This directory gives the same answer for a lockout as for an incorrect password. After the unlock, the proxy rejects
 /// the password that last worked for at most `firstTTLSeconds`.
 #[test]
-fn after_a_lockout_that_looks_like_a_wrong_password_a_direct_unlock_works_within_first_ttl_seconds() {
+fn if_a_lockout_looks_like_a_wrong_password_logins_work_within_the_first_ttl_of_an_unlock_at_the_server() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).section("cache", "firstTTLSeconds: 1").start();
     let dn = slapd.add_user("locked-silently", "right");

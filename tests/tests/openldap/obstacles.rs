@@ -7,7 +7,7 @@ const LONG_AGO: &str = "20200101000000Z";
 const LOCKED: [&str; 2] = ["because the account was locked", "unlock"];
 
 #[test]
-fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
+fn following_the_advice_of_explain_for_each_cause_of_a_failed_login_lets_the_user_log_in() {
     assert_advice_works(&[
         Obstacle {
             user: "aged",

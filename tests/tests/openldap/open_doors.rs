@@ -40,7 +40,7 @@ fn a_remote_anonymous_client_does_not_get_the_access_of_the_proxys_host() {
 }
 
 #[test]
-fn a_password_that_was_typed_as_a_name_is_not_shown() {
+fn a_password_that_was_typed_as_a_bind_name_is_not_shown() {
     let site = Site::start(&Settings::default());
     let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("upstreamPolicy", PATIENT);
     let proxy = guessing::start(&configuration.section("directory", ""));
@@ -70,7 +70,7 @@ mod slow {
     /// Needs root, to become another user.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn without_a_token_or_a_login_only_root_and_the_proxys_own_unix_user_get_access() {
+    fn without_a_token_or_sign_in_only_root_and_the_proxys_unix_user_may_use_the_admin_api_and_status_page() {
         let page = ports::free_address();
         let proxy = Configuration::in_front_of(&Slapd::shared().endpoint())
             .section("statusPage", &format!("address: '{page}'"))

@@ -42,7 +42,7 @@ fn reload_prints_its_outcome_and_fails_unless_the_change_is_active() {
 }
 
 #[test]
-fn reload_needs_the_admin_token_which_may_just_have_changed() {
+fn the_reload_command_works_just_after_the_admin_token_changes_and_the_old_token_is_rejected() {
     let proxy = Configuration::in_front_of(&Slapd::shared().endpoint()).start();
     let files = Scratch::new("token");
     let with_token = format!("admin: {{tokenFile: {:?}, ", files.write("token", "the-first-token-of-two"));

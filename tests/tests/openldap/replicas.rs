@@ -44,7 +44,7 @@ fn a_new_password_is_accepted_soon_after_the_replica_has_it() {
 /// The proxy retries a failed password once, in case of replication lag. So a password that stays incorrect reaches the
 /// directory twice, but no third time.
 #[test]
-fn an_incorrect_password_reaches_the_directory_exactly_twice() {
+fn an_incorrect_password_is_forwarded_exactly_one_more_time_in_case_of_replication_lag() {
     let one = Slapd::start(&Settings::default());
     let other = Slapd::start(&Settings::default());
     let proxy = Configuration::default()

@@ -9,7 +9,7 @@ use bindproxy_tests::stale_device::login;
 use crate::every_directory::settled::{SETTLED, reset, start};
 
 #[test]
-fn a_restored_password_works_after_its_ttl_despite_a_later_typo() {
+fn a_password_that_is_set_back_works_once_its_cached_failure_expires_despite_a_later_typo() {
     let (directory, reading) = start(&[("cache", "firstTTLSeconds: 3, ttlSeconds: 3")]);
     let front = reading.proxy.endpoint();
     let dn = directory.add_user("restored", "initial");

@@ -145,7 +145,7 @@ mod slow {
     /// the same time, so they also need the connections that have been idle for longer.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn typos_after_some_logins_take_two_round_trips() {
+    fn concurrent_mistyped_passwords_are_answered_within_two_round_trips_after_a_few_logins() {
         let slapd = slapd();
         let accounts = ["a", "b", "c"].map(|user| slapd.add_user(user, "right"));
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
@@ -290,7 +290,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn many_idle_workers_share_their_spare_connections_and_try_a_changed_service_account_password_once() {
+    fn many_workers_share_their_idle_connections_and_try_an_outdated_service_account_password_only_once() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let configuration = Configuration::in_front_of(&network.endpoint()).section("softLockout", "");
@@ -317,7 +317,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guesses_that_are_answered_before_the_proxy_has_counted_them_lock_no_account() {
+    fn concurrent_guesses_lock_no_account_although_the_proxy_answers_them_before_it_counts_them() {
         let slapd = slapd();
         let network = Forwarder::start(slapd.endpoint().socket_address()).with_round_trip(ROUND_TRIP);
         let reading = with_soft_lockout(Configuration::in_front_of(&network.endpoint()));
@@ -335,7 +335,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn an_old_password_fails_once_under_two_names_although_the_account_was_unreadable_at_its_login() {
+    fn an_old_password_fails_once_under_two_names_even_if_the_account_was_unreadable_when_it_last_worked() {
         let service_account = Slapd::dn("reader");
         let hidden = format!("to filter=(description=hidden) by dn.exact={service_account} none by * break");
         let settings = Settings { access: vec![hidden, "to * by * read".to_owned()], ..Settings::default() };

@@ -79,7 +79,7 @@ mod slow {
     /// Set `BINDPROXY_TESTS_FILTERS=1000000` to run this test at full size, with a 64 MB cache.
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_flood_of_filters_neither_exceeds_the_memory_limit_nor_evicts_a_lookup_in_use() {
+    fn a_flood_of_distinct_searches_neither_exceeds_the_cache_size_nor_evicts_a_result_in_use() {
         const AT_ONCE: u32 = 50;
         let filters = std::env::var("BINDPROXY_TESTS_FILTERS").map_or(30_000, |number| number.parse::<u32>().unwrap());
         let max_bytes = u64::from(filters) * 64;

@@ -100,7 +100,7 @@ fn every_person_is_asked_for_the_second_factor_as_without_the_proxy() {
 /// If a client's later bind went to a connection that has carried no bind yet, it would be exempt from the second
 /// factor.
 #[test]
-fn with_reused_connections_no_later_bind_is_the_first_of_its_connection() {
+fn reusing_connections_does_not_let_a_clients_second_bind_skip_the_second_factor() {
     let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let service = slapd.add_user("reusing-service", "service");
@@ -139,7 +139,7 @@ fn a_cached_rejection_ends_the_login_and_does_not_exempt_a_later_bind_from_mfa()
 }
 
 #[test]
-fn a_client_gets_no_new_upstream_connection_after_the_gateway_closes_its_first() {
+fn a_client_is_not_reconnected_after_the_mfa_gateway_closes_its_upstream_connection() {
     let slapd = Slapd::shared();
     let gateway = Gateway::before(slapd);
     let proxy = gateway.proxy(|configuration| configuration);

@@ -108,7 +108,7 @@ fn a_server_without_anonymous_access_takes_over_even_during_an_outage() {
 }
 
 #[test]
-fn a_pending_server_change_costs_the_whole_cluster_one_failed_bind_of_the_service_account() {
+fn a_reload_to_a_server_that_rejects_the_service_account_costs_the_whole_cluster_one_failed_bind() {
     let files = saved("old password");
     let old = with_service_account(&Settings::default(), "old password");
     let new = with_service_account(&closed(), "new password");
@@ -171,7 +171,7 @@ fn replacing_an_address_with_its_hostname_disconnects_no_client() {
 }
 
 #[test]
-fn health_checks_do_not_use_up_the_service_accounts_one_login_attempt_at_a_new_and_empty_server() {
+fn health_checks_of_a_new_empty_server_cause_no_failed_bind_of_the_service_account() {
     let global = "access to * by users read by * auth";
     let mut slapd = Slapd::start(&Settings { is_empty: true, global, ..closed() });
     let (proxy, files) = (listing(&[&slapd]).start(), saved("right"));

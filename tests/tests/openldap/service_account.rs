@@ -45,7 +45,7 @@ fn guesses_lock_nobody(reading: &Reading, primary: &Slapd) {
 }
 
 #[test]
-fn empty_standbys_leave_the_accounts_of_the_primary_protected() {
+fn empty_standby_servers_do_not_disable_lockout_protection_at_the_primary() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let primary = with_service_account(PASSWORD);
     let standbys = [Settings::default(), closed].map(|it| Slapd::start(&Settings { is_empty: true, ..it }));
@@ -60,7 +60,7 @@ fn empty_standbys_leave_the_accounts_of_the_primary_protected() {
 }
 
 #[test]
-fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected() {
+fn a_standby_that_rejects_the_service_account_is_tried_once_and_lockout_protection_continues() {
     let primary = with_service_account(PASSWORD);
     let standby = with_service_account("former");
     let reading = reading(&[(standby.endpoint(), 1), (primary.endpoint(), 0)], PASSWORD);
@@ -71,7 +71,7 @@ fn a_standby_with_another_password_fails_once_and_leaves_the_primary_protected()
 }
 
 #[test]
-fn an_incorrect_service_account_password_fails_twice_at_any_number_of_servers_that_share_a_count() {
+fn an_incorrect_service_account_password_is_sent_only_twice_to_five_servers_with_one_failure_count() {
     let closed = Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     for settings in [Settings::default(), closed] {
         let slapd = Slapd::start(&settings);
@@ -147,7 +147,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_server_that_was_empty_is_read_once_it_has_its_entries() {
+    fn account_state_is_read_from_an_initially_empty_server_once_it_has_entries() {
         let slapd = Slapd::start(&Settings { is_empty: true, ..Settings::default() });
         let reading = reading(&[(slapd.endpoint(), 0)], PASSWORD);
         wait_for_access(&reading, 0, "CredentialsRefused");

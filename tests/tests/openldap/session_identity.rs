@@ -47,7 +47,7 @@ fn a_new_session_is_anonymous_on_a_reused_upstream_connection() {
 /// If a failed login is the first request on a directory connection, that connection may still have the identity of the
 /// proxy's client certificate.
 #[test]
-fn with_a_proxy_certificate_an_anonymous_bind_follows_a_failed_login_before_reuse() {
+fn with_a_client_certificate_the_proxy_binds_anonymously_before_reusing_a_connection_whose_login_failed() {
     let slapd = Slapd::start(&Settings { demands_certificates: true, ..Settings::default() });
     let dn = slapd.add_user("mistypes", "right");
     let upstream = Endpoint { identity: Some(slapd.authority().client("proxy", "bindproxy")), ..slapd.ldaps() };
@@ -152,7 +152,7 @@ fn operations_outstanding_before_a_bind_are_answered() {
 /// OpenLDAP 2.5 rejects an expired password with 49, but leaves the connection authenticated as that user. Through the
 /// proxy, neither the rejected client nor the next one gets that identity.
 #[test]
-fn a_refused_expired_password_gives_no_identity() {
+fn a_rejected_bind_with_an_expired_password_leaves_the_connection_anonymous() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("identity-expired", "right");
     slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);

@@ -44,7 +44,7 @@ fn start(front: &Front) -> Proxy {
 }
 
 #[test]
-fn a_slow_search_finds_the_person() {
+fn explain_finds_a_user_by_full_name_even_if_the_directory_search_is_slow() {
     let slapd = directory("1800");
     let front = Front::before(slapd.endpoint(), Arc::new(Search::Slow));
     let (_, explained) = ask(&start(&front), "Alice Moreau");

@@ -92,7 +92,7 @@ fn faults_and_locked_accounts_do_not_count_toward_a_spray() {
 }
 
 #[test]
-fn a_flush_lets_a_first_login_use_a_sprayed_password_and_the_account_is_reported() {
+fn after_a_flush_a_new_user_can_log_in_with_a_sprayed_password_and_the_account_is_reported() {
     let Site { slapd } = Site::start(Settings::default());
     let files = Scratch::new("spraying");
     let audit = format!("format: ECS, output: {{file: {}}}", files.join("audit").display());

@@ -57,7 +57,7 @@ fn passwords_that_differ_in_one_byte_are_different() {
 /// The device keeps trying after the directory locked the account for other reasons, and after an unlock. Its password
 /// stays cached as incorrect, and is not forwarded again.
 #[test]
-fn the_cache_outlives_lock_and_unlock_at_the_server() {
+fn a_cached_failure_survives_a_lockout_and_an_unlock_at_the_directory() {
     let (slapd, proxy) = setting();
     let dn = slapd.add_user("locked-elsewhere", "right");
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale");
@@ -74,7 +74,7 @@ fn the_cache_outlives_lock_and_unlock_at_the_server() {
 }
 
 #[test]
-fn prevented_failures_are_counted() {
+fn failed_binds_that_the_cache_kept_from_the_directory_are_counted() {
     let slapd = Slapd::shared();
     let proxy = Configuration::in_front_of(&slapd.endpoint()).start();
     let dn = slapd.add_user("counted", "right");

@@ -106,7 +106,7 @@ fn a_correct_password_rejected_during_a_lockout_is_not_reported_as_old() {
 }
 
 #[test]
-fn logins_just_after_a_lockout_that_bypassed_the_proxy_are_not_blamed_for_it() {
+fn explain_does_not_blame_later_logins_for_a_lockout_caused_by_failures_that_bypassed_the_proxy() {
     let slapd = directory("1800");
     let proxy = start(&Configuration::in_front_of(&slapd.endpoint()).section("directory", ""));
     assert_eq!(["typo", RIGHT].map(|password| bind(&proxy, MAIL, password)), [49, 0]);
@@ -214,7 +214,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn explain_goes_by_the_account_state_and_not_the_ttl_to_say_if_a_password_is_rejected() {
+    fn explain_uses_the_account_state_not_the_ttl_to_say_whether_a_cached_failure_still_applies() {
         let slapd = directory("1800");
         let reading = Configuration::in_front_of(&slapd.endpoint()).section("directory", "checkSeconds: 1");
         let [long, short] = ["ttlSeconds: 900", "ttlSeconds: 1, firstTTLSeconds: 1"]

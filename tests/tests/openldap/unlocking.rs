@@ -67,7 +67,7 @@ fn assert_unlock_reaches(replica: &Slapd, provider: &Slapd, dn: &str) {
 }
 
 #[test]
-fn the_end_of_a_lockout_is_unknown_if_the_possible_policies_disagree() {
+fn explain_cannot_say_when_a_lockout_ends_if_the_policies_that_might_apply_have_different_durations() {
     let slapd = Slapd::start(&Settings::default());
     let brief = [
         ("objectClass", "device"),

@@ -123,7 +123,7 @@ fn chance_of_at_least(heads: usize, tosses: usize) -> f64 {
 }
 
 #[test]
-fn the_sign_test_accepts_a_small_excess_of_failures_but_not_a_large_one() {
+fn the_statistical_check_accepts_slightly_more_failures_through_the_proxy_but_not_many_more() {
     let is_luck = |direct: usize, proxied: usize| chance_of_at_least(proxied, direct + proxied) >= FALSE_ALARMS;
     assert!(is_luck(0, 0) && is_luck(0, 13) && is_luck(20, 52) && is_luck(2_000, 2_100));
     assert!(!is_luck(0, 14) && !is_luck(20, 53) && !is_luck(2_000, 2_400));

@@ -53,7 +53,7 @@ fn members_behind_the_relay_see_the_address_of_the_client() {
 
 /// `deploy/examples/cluster`, started as its documentation says.
 #[test]
-fn a_wrong_password_through_the_example_reaches_the_directory_once() {
+fn the_example_cluster_forwards_a_repeated_wrong_password_to_the_directory_once() {
     let slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("alice", "right");
     let scratch = Scratch::new("example");

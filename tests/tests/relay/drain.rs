@@ -41,7 +41,7 @@ fn connections_are_cut_after_the_drain_timeout() {
 /// Simulates systemd or the kubelet: each process exits by itself after `retireAfterSessions`, and a new one is
 /// started.
 #[test]
-fn a_process_that_exits_after_retire_after_sessions_disconnects_no_client() {
+fn a_process_that_exits_on_reaching_its_session_limit_disconnects_no_client() {
     let (server, front) = (Greeter::start("server"), ports::free_address());
     let text =
         one_relay(front, &[server.address], "") + "\nlimits: {retireAfterSessions: 100}\ndrain: {timeoutSeconds: 60}";

@@ -57,7 +57,7 @@ fn write_members(cluster: &Path) {
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_example_bind_proxies_of_each_release_are_accepted() {
+fn the_current_crd_accepts_the_example_resources_of_each_release() {
     let admission = Admission::of(&current_crd());
     for release in releases::all() {
         let released = Admission::of(&released_crd(release));

@@ -73,7 +73,7 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn each_release_knows_every_configuration_field_that_the_operator_writes_or_hashes_for_it() {
+fn each_release_accepts_every_field_of_the_configuration_that_the_operator_generates_for_it() {
     for release in releases::all() {
         let schema = configuration_schema(release);
         for (name, proxy) in expressible(release) {

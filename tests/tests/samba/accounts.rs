@@ -101,7 +101,7 @@ fn the_first_sentence_of_explain_says_why_the_correct_password_is_rejected() {
 }
 
 #[test]
-fn guesses_are_found_whichever_name_of_the_account_they_used() {
+fn explain_attributes_a_lockout_to_guesses_whichever_name_of_the_account_they_used() {
     let (samba, reading) = start(&[]);
     for (user, name) in [("told-at", "told-at@EXAMPLE"), ("told-path", "example.test/Users/told-path")] {
         let dn = samba.add_user(user, "right");

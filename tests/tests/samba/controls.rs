@@ -19,7 +19,7 @@ const CONTROLS: [(&str, &[u8], &str); 4] = [
 ];
 
 #[test]
-fn a_password_that_worked_fails_once_disabled_expired_due_for_a_change_or_outside_logon_hours() {
+fn a_correct_password_is_rejected_if_the_account_is_disabled_expired_or_otherwise_restricted() {
     let (samba, plain) = setting();
     let protecting = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "")]);
     protecting.safety();

@@ -41,7 +41,7 @@ fn fail_by_ntlm(samba: &Samba, user: &str) {
 }
 
 #[test]
-fn after_ntlm_failures_a_throttled_user_is_not_mistaken_for_a_device() {
+fn a_user_throttled_after_ntlm_failures_is_not_reported_as_a_device_with_an_old_password() {
     let samba = Samba::shared();
     let dn = add_user(samba, "mapped-drive");
     let reading = Reading::with(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &[("softLockout", "reserve: 2")]);
@@ -61,7 +61,7 @@ fn after_ntlm_failures_a_throttled_user_is_not_mistaken_for_a_device() {
 }
 
 #[test]
-fn failures_that_the_pdc_emulator_adds_up_are_recognized_as_the_proxys_own_under_all_names() {
+fn forwarded_failures_that_the_pdc_emulator_sums_up_are_not_reported_as_bypassing_the_proxy() {
     let samba = Samba::shared();
     let (dn, domain) = (add_user(samba, "summed"), Domain::around(samba));
     let [pdc, second, third] = domain.controllers();

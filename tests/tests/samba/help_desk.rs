@@ -12,7 +12,7 @@ use crate::every_directory::pasted_names::run;
 use crate::every_directory::settled::{LONG_FIRST_TTL, wait_for_survey};
 
 #[test]
-fn one_password_under_three_names_is_one_person_with_one_password() {
+fn an_old_password_sent_under_three_names_of_an_account_is_reported_as_one_user_and_one_password() {
     let samba = Samba::shared();
     let dn = samba.add_user("three-names", "right");
     let address = ports::free_address();

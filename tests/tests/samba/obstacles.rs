@@ -7,7 +7,7 @@ use crate::every_directory::obstacles::{Obstacle, assert_advice_works, clear, re
 const LONG_AGO: &str = "132223104000000000";
 
 #[test]
-fn following_the_advice_for_each_login_obstacle_lets_the_user_log_in() {
+fn following_the_advice_of_explain_for_each_cause_of_a_failed_login_lets_the_user_log_in() {
     let not_now_or_here = ["at that time or from that host", "logon hours and workstations"];
     assert_advice_works(&[
         Obstacle {

@@ -21,7 +21,7 @@ const PEOPLE: [&str; 4] = ["branch-0", "branch-1", "branch-2", "branch-3"];
 
 /// Joining a controller to the domain is slow, so all cases share the same two controllers.
 #[test]
-fn accounts_are_protected_at_a_read_only_controller_with_and_without_its_hub() {
+fn a_read_only_controller_locks_no_account_whether_or_not_its_writable_controller_is_reachable() {
     let mut branch = Branch::start(&["branch-reader", "cached"], |hub| {
         front::replace(&mut hub.admin(), DOMAIN, &[("lockoutThreshold", "5")]);
         for account in PEOPLE.iter().chain(&["branch-reader", "cached", "guessed", "stale"]) {

@@ -13,7 +13,7 @@ use crate::every_directory::settled::SETTLED;
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn a_desktop_login_clears_the_failures_that_an_earlier_release_has_recorded() {
+fn a_login_that_bypasses_the_proxy_clears_the_failures_that_an_earlier_release_recorded() {
     let samba = Samba::shared();
     let service_account = samba.add_user("update-reader", "reader-password");
     for release in releases::all() {

@@ -24,7 +24,7 @@ fn is_eventful(sum: &Report) {
 }
 
 #[test]
-fn promises_hold_with_account_state_for_every_seed() {
+fn promises_hold_with_account_state_for_every_seed_of_the_lockout_protection_simulation() {
     is_eventful(&run_first_seeds(|seed| run(seed, None)));
 }
 
@@ -44,7 +44,7 @@ fn a_later_failure_does_not_keep_a_password_cached_as_incorrect_after_it_is_set_
 }
 
 #[test]
-fn the_simulation_allows_for_a_second_password_change_reaching_a_replica_while_its_answer_is_in_flight() {
+fn the_simulation_accepts_a_second_password_change_at_a_replica_while_the_replicas_answer_is_in_flight() {
     run(20_270_104_099_758, None).unwrap();
 }
 
@@ -59,7 +59,7 @@ fn a_password_that_is_set_again_may_be_throttled_until_a_replica_has_caught_up()
 }
 
 #[test]
-fn a_member_throttles_a_repeated_bind_in_the_same_way_even_before_the_first_client_has_its_answer() {
+fn a_repeat_of_a_throttled_bind_is_throttled_even_before_the_first_client_has_its_answer() {
     run_without_limit(20_261_229_615_743, None).unwrap();
 }
 
@@ -101,17 +101,17 @@ fn explain_knows_of_concurrent_logins_that_locked_their_account() {
 }
 
 #[test]
-fn the_simulation_allows_for_a_former_password_counting_as_stale_when_it_is_set_again() {
+fn the_simulation_accepts_that_a_former_password_is_treated_as_old_after_it_is_set_again() {
     run(20_261_230_714_949, None).unwrap();
 }
 
 #[test]
-fn guesses_under_a_new_name_are_not_overtaken_while_they_wait_for_their_account_read() {
+fn later_binds_do_not_overtake_guesses_under_a_new_bind_name_that_wait_for_an_account_read() {
     run(20_261_231_402_693, None).unwrap();
 }
 
 #[test]
-fn a_rejection_for_a_lockout_that_ends_before_the_account_read_is_cached_for_its_ttl() {
+fn a_bind_rejected_during_a_lockout_is_cached_for_its_ttl_if_the_lockout_ends_before_the_account_is_read() {
     run(20_261_231_404_406, None).unwrap();
 }
 
@@ -148,12 +148,12 @@ fn the_correct_password_alone_blocks_no_source_after_a_lockout_has_ended() {
 }
 
 #[test]
-fn the_simulation_allows_for_no_account_read_showing_the_reset_of_a_failure_count_of_zero() {
+fn the_simulation_accepts_that_the_proxy_cannot_see_a_reset_of_a_failure_count_that_was_already_zero() {
     run(20_261_231_151_713, None).unwrap();
 }
 
 #[test]
-fn the_simulation_allows_for_a_password_that_is_set_again_being_stale_under_the_name_where_it_failed() {
+fn the_simulation_accepts_that_a_restored_password_is_treated_as_old_under_the_name_where_it_failed() {
     run(20_261_231_175_419, None).unwrap();
 }
 
@@ -163,7 +163,7 @@ fn a_burst_of_guesses_locks_no_account_long_after_a_failed_account_read() {
 }
 
 #[test]
-fn the_simulation_allows_for_a_throttled_correct_password_starting_a_prevented_lockout() {
+fn the_simulation_accepts_that_a_throttled_correct_password_counts_toward_a_prevented_lockout() {
     run(20_261_231_207_585, None).unwrap();
 }
 
@@ -178,7 +178,7 @@ fn the_password_that_last_logged_in_is_not_throttled_at_a_replica_that_lacks_the
 }
 
 #[test]
-fn the_failure_of_a_phone_with_an_old_password_does_not_excuse_a_later_lockout() {
+fn the_simulation_detects_a_lockout_by_guesses_even_after_a_phone_has_sent_an_old_password() {
     // Few seeds have a password change during the guesses. The range starts at the first one that does.
     let found = (148..548).find_map(|seed| run_without_limit(seed, Some(Fault::OldPhoneEndsProtection)).err());
     assert!(found.unwrap().what.contains("locks the account"));
@@ -196,7 +196,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guarantees_hold_for_the_remaining_fixed_seeds() {
+    fn the_simulation_finds_no_rule_violation_with_the_remaining_fixed_seeds() {
         is_eventful(&run_other_seeds(400, |seed| run(seed, None)));
     }
 

@@ -57,27 +57,27 @@ fn a_late_answer_under_one_hashing_key_does_not_remove_a_newer_failure_under_the
 }
 
 #[test]
-fn gossip_may_be_late_just_after_a_partition_even_if_a_queue_has_overflowed_since() {
+fn the_simulation_accepts_late_gossip_just_after_a_partition_even_if_a_queue_has_since_overflowed() {
     run(25_357, None).unwrap();
 }
 
 #[test]
-fn no_bind_waits_at_the_coordinating_member_for_a_forwarded_bind_that_its_own_member_knows_is_outdated() {
+fn a_bind_does_not_wait_for_another_bind_in_flight_whose_answer_its_member_knows_will_be_outdated() {
     run(20_261_226_907_794, None).unwrap();
 }
 
 #[test]
-fn no_bind_shares_the_answer_to_one_from_before_a_cache_clear_although_its_password_has_since_worked() {
+fn a_bind_does_not_reuse_an_answer_from_before_a_cache_clear_even_if_the_password_has_since_worked() {
     run(20_261_228_002_685, None).unwrap();
 }
 
 #[test]
-fn no_bind_gets_an_outdated_answer_via_a_bind_that_waited_at_the_coordinator_before_a_cache_clear() {
+fn an_answer_from_before_a_cache_clear_is_not_passed_on_to_later_binds_through_a_waiting_bind() {
     run(20_261_229_635_427, None).unwrap();
 }
 
 #[test]
-fn a_coordinating_member_is_not_skipped_because_a_bind_has_ended_before_its_reply() {
+fn the_member_that_coordinates_a_name_is_not_skipped_just_because_a_bind_ended_before_it_replied() {
     run(20_261_229_649_453, None).unwrap();
 }
 
@@ -149,7 +149,7 @@ fn of_two_simultaneous_failures_a_restart_may_keep_the_one_with_the_shorter_ttl(
 }
 
 #[test]
-fn a_failure_may_outlast_its_ttl_at_the_last_member_if_that_was_frozen_while_it_joined() {
+fn a_cached_failure_may_outlast_its_ttl_at_the_last_remaining_member_if_it_was_frozen_while_joining() {
     run_with_state_files(20_270_101_049_235, None).unwrap();
 }
 
@@ -170,13 +170,13 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guarantees_hold_for_the_remaining_fixed_seeds() {
+    fn the_simulation_finds_no_rule_violation_with_the_remaining_fixed_seeds() {
         is_eventful(&run_other_seeds(5_000, |seed| run(seed, None)));
     }
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guarantees_hold_for_the_remaining_fixed_seeds_with_state_files() {
+    fn the_simulation_with_state_files_finds_no_rule_violation_with_the_remaining_fixed_seeds() {
         has_restarts(&run_other_seeds(500, |seed| run_with_state_files(seed, None)));
     }
 

@@ -15,7 +15,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guarantees_hold_for_the_remaining_fixed_seeds() {
+    fn the_simulation_finds_no_rule_violation_with_the_remaining_fixed_seeds() {
         let sum = run_other_seeds(FIRST_SEEDS + EVENTFUL_SEEDS, |seed| run(seed, None));
         // Check that the simulation runs contained the events of interest, because they would otherwise prove nothing.
         let counts = [sum.cached_elsewhere, sum.late, sum.waited, sum.acknowledged, sum.repaired];

@@ -35,7 +35,7 @@ fn promises_hold_at_a_single_pod_for_every_seed() {
 }
 
 #[test]
-fn a_key_rotation_does_not_let_a_names_other_cached_failures_be_cleared_a_second_time() {
+fn a_hashing_key_rotation_does_not_cause_the_cached_failures_of_a_bind_name_to_be_cleared_twice() {
     run(150_998, None).unwrap();
 }
 
@@ -77,7 +77,7 @@ fn a_failure_that_is_already_cached_under_the_other_hashing_key_does_not_double_
 }
 
 #[test]
-fn a_later_success_does_not_revive_a_success_from_before_the_names_cache_was_cleared() {
+fn a_new_login_does_not_restore_a_correct_password_that_was_cleared_from_the_cache() {
     run(20_261_229_029_635, None).unwrap();
 }
 
@@ -98,7 +98,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn guarantees_hold_for_the_remaining_fixed_seeds() {
+    fn the_simulation_finds_no_rule_violation_with_the_remaining_fixed_seeds() {
         is_eventful(&run_unless_seeds_are_chosen(QUICK_SEEDS..2_000, |seed| run(seed, None)));
     }
 

@@ -17,7 +17,7 @@ fn reading(slapd: &Slapd) -> Configuration {
 }
 
 #[test]
-fn typos_hide_neither_the_phone_nor_that_the_user_can_log_in() {
+fn the_page_shows_that_the_user_can_log_in_and_that_a_phone_sends_an_old_password_despite_typos() {
     let (site, _) = site();
     site.set_policy(&[("pwdMaxFailure", "10")]);
     let desk = Desk::open(reading(&site.slapd), "");
@@ -41,7 +41,7 @@ fn typos_hide_neither_the_phone_nor_that_the_user_can_log_in() {
 }
 
 #[test]
-fn a_password_that_was_tried_before_it_was_set_is_not_reported_as_a_device() {
+fn a_password_that_was_tried_before_it_was_set_is_not_reported_as_a_devices_old_password() {
     let (site, _) = site();
     let desk = Desk::open(reading(&site.slapd), "");
     let front = desk.proxy.endpoint();

@@ -11,7 +11,7 @@ use bindproxy_tests::wait::{self, PATIENCE};
 use crate::desk::{Desk, LOGIN};
 
 #[test]
-fn the_answers_about_a_domain_account_agree_with_its_logins() {
+fn what_the_page_says_about_a_domain_account_matches_the_results_of_its_logins() {
     let samba = Samba::start();
     samba.add_user_with("jonas", RIGHT, &[("title", "desk")]);
     let alice = samba.add_user_with("alice", RIGHT, &[("displayName", "Alice Moreau")]);

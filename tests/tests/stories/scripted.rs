@@ -12,7 +12,7 @@ use crate::directory;
 use crate::setup::{Kind, Policy};
 
 #[test]
-fn the_scripted_free_ipa_counts_failures_at_the_accounts_real_entry_and_a_password_reset_unlocks() {
+fn the_mock_free_ipa_counts_failures_under_both_names_of_an_account_and_unlocks_it_on_a_password_reset() {
     let ipa = FreeIpa::shared();
     let (dn, front) = (ipa.add_user("scripted", "right"), ipa.endpoint());
     front::replace(&mut ipa.admin(), &dn, &[("krbPwdPolicyReference", &ipa.add_policy("scripted", 4, 3600, 0))]);

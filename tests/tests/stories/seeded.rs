@@ -17,59 +17,59 @@ use crate::setup::Kind;
 use crate::story::{ROUND, Story};
 
 #[test]
-fn openldap() {
+fn openldap_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::OpenLdap), "openldap", 771_226_008..771_226_128);
 }
 
 #[test]
-fn slapd_with_a_wrong_clock() {
+fn slapd_with_a_wrong_clock_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::openldap::behind(), "slapd_with_a_wrong_clock", 4_800_000..4_800_024);
 }
 
 #[test]
-fn directory_server_389() {
+fn directory_server_389_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::DirectoryServer389), "directory_server_389", 771_226_128..771_226_176);
 }
 
 #[test]
-fn free_ipa() {
+fn free_ipa_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::FreeIpa), "free_ipa", 4_872_000..4_872_032);
 }
 
 #[test]
-fn samba() {
+fn samba_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::Samba), "samba", 4_896_000..4_896_012);
 }
 
 #[test]
-fn three_controllers() {
+fn three_controllers_keep_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::ThreeControllers), "three_controllers", 4_920_000..4_920_012);
 }
 
 #[test]
 #[ignore = "needs a server that `make stories DIRECTORY=opendj` installs"]
-fn opendj() {
+fn opendj_keeps_the_lockout_protection_guarantees_in_random_scenarios() {
     promises_hold(directory::of(Kind::OpenDj), "opendj", 4_944_000..4_944_048);
 }
 
 #[test]
 #[ignore = "needs a server that `make stories DIRECTORY=opendj` installs"]
-fn help_desk_at_opendj() {
+fn help_desk_at_opendj_gets_only_true_statements_in_random_scenarios() {
     answers_are_true(Kind::OpenDj, "help_desk_at_opendj", 6_503_000..6_503_004);
 }
 
 #[test]
-fn help_desk_at_openldap() {
+fn help_desk_at_openldap_gets_only_true_statements_in_random_scenarios() {
     answers_are_true(Kind::OpenLdap, "help_desk_at_openldap", 652_000_330..652_000_342);
 }
 
 #[test]
-fn help_desk_at_directory_server_389() {
+fn help_desk_at_directory_server_389_gets_only_true_statements_in_random_scenarios() {
     answers_are_true(Kind::DirectoryServer389, "help_desk_at_directory_server_389", 6_501_000..6_501_006);
 }
 
 #[test]
-fn help_desk_at_samba() {
+fn help_desk_at_samba_gets_only_true_statements_in_random_scenarios() {
     answers_are_true(Kind::Samba, "help_desk_at_samba", 6_502_000..6_502_004);
 }
 

@@ -84,7 +84,7 @@ async fn observe(observer: &Observer, client: &Client, pods: Vec<Arc<Pod>>) -> O
 }
 
 #[tokio::test]
-async fn only_running_pods_of_the_stateful_set_are_asked() {
+async fn only_running_pods_of_the_stateful_set_are_asked_for_their_status() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     serve(listener, statusz()).await;

@@ -139,7 +139,7 @@ fn every_client_receives_an_unsolicited_notification_and_controls_are_preserved(
 }
 
 #[test]
-fn abandons_are_sent_in_small_batches_and_stay_outstanding_until_a_later_search_is_answered() {
+fn abandon_requests_are_sent_in_batches_and_the_next_batch_waits_until_the_server_answers_a_search() {
     let mut shared = Multiplexer::default();
     (1..=20).for_each(|id| drop(sent(&mut shared, 7, &search(id, "dc=a"))));
     shared.leave(&7);

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_seen_in_real_traffic_overrides_a_safe_assessment_but_not_a_known_lockout_risk() {
+    fn a_problem_seen_in_traffic_changes_lockout_safety_to_unprotected_unless_a_risk_is_already_known() {
         use UnprotectedReason::{DifferentKey, InvisibleAccounts, UnrecognizedRejection};
         let nothing = Observed::default();
         for (observed, gap, matters_without_lockout) in [

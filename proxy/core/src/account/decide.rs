@@ -416,7 +416,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_account_state_determines_how_long_a_result_49_without_a_reason_is_cached() {
+    fn the_account_state_determines_how_long_invalid_credentials_without_a_stated_reason_are_cached() {
         use Retention::{Briefly, ForTtl, Nothing, PlainTtl, UntilChange};
         use WasRight::{No, Yes};
         let openldap = |changed, failures, lock| account(Kind::OpenLdap, changed, failures, lock);

@@ -65,7 +65,7 @@ mod tests {
     use crate::account::lockout::some_unless_zero;
 
     #[test]
-    fn the_guess_rate_assumes_the_better_of_guessing_until_locked_and_staying_below_the_threshold() {
+    fn the_guess_rate_assumes_that_an_attacker_either_locks_the_account_or_avoids_it_whichever_is_faster() {
         // The window and the lockout duration are in minutes, and 0 means unlimited.
         for (why, threshold, window, lock_time, extra, expected, directly) in [
             ("the defaults", 5, 30, 30, 40, (1_248, 2_208), Some(240)),

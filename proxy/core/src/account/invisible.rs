@@ -237,7 +237,7 @@ mod tests {
     const THREE: [&str; 3] = ["uid=1,dc=b", "uid=2,dc=b", "uid=3,dc=b"];
 
     #[test]
-    fn hidden_accounts_are_reported_only_if_there_are_several_and_until_they_are_found_or_gone() {
+    fn accounts_hidden_from_the_service_account_are_reported_if_there_are_several_until_found_or_expired() {
         let directory = directory(Kind::OpenLdap);
         for (end, is_found) in [(70, true), (86_400, false)] {
             let mut logins = after(&THREE, Sign::NotFound, &directory);
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_without_an_account_read_counts_as_hidden_only_after_a_search_finds_no_entry() {
+    fn a_logged_in_name_counts_as_hidden_from_the_service_account_only_after_a_search_finds_no_entry() {
         let directory = directory(Kind::OpenLdap);
         let mut logins = after(&THREE, Sign::NeverFound, &directory);
         assert!(logins.names().is_empty() && !logins.is_pending(ProcessTick(0)));
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn administrators_and_excluded_accounts_are_not_reported_as_invisible() {
+    fn administrators_and_excluded_accounts_are_not_reported_as_hidden_from_the_service_account() {
         let narrow =
             Directory { has_configured_bases: true, base_dns: vec!["dc=a".into()], ..directory(Kind::OpenLdap) };
         let system = [1, 2, 3].map(|number| format!("uid={number},cn=sysaccounts,cn=etc,dc=a"));
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn tracked_bind_names_are_limited_and_those_that_a_search_did_not_find_replace_unchecked_ones() {
+    fn in_a_full_list_of_possibly_hidden_accounts_names_that_a_search_missed_replace_unchecked_names() {
         let directory = directory(Kind::OpenLdap);
         let many: Vec<String> = (10..1_000).map(|number| format!("uid={number},dc=b")).collect();
         let mut logins = after(&many.iter().map(String::as_str).collect::<Vec<_>>(), Sign::NeverFound, &directory);

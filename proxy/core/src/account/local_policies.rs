@@ -70,7 +70,7 @@ mod tests {
     use crate::account::Kind;
 
     #[test]
-    fn one_account_is_checked_for_each_subtree_policy() {
+    fn one_account_per_subtree_is_checked_for_whether_the_subtree_policy_masks_its_own_password_policy() {
         let policy = |kind: &str, dn: &str| {
             let escaped = dn.replace('=', "\\3D").replace(',', "\\2C");
             format!("cn=cn\\3DnsPwPolicyEntry_{kind}\\2C{escaped},cn=nsPwPolicyContainer,dc=x")

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_future_date_that_the_policy_enforces_is_reported_as_an_expiry() {
+    fn the_service_accounts_expiry_is_reported_only_if_the_date_is_in_the_future_and_enforced() {
         const DATE: &str = "20300101000000Z";
         let entry = |attributes: &[(&str, &str)]| Entry {
             dn: String::new(),

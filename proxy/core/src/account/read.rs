@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_only_controller_is_trusted_only_while_it_counts_failures_of_the_current_password() {
+    fn a_read_only_controllers_failure_count_is_used_only_if_it_shows_a_failure_of_the_current_password() {
         let mut directory = directory(Kind::ActiveDirectory);
         directory.set_read_only();
         let file_time = |ago: i64| ((NOW - ago + 11_644_473_600) * 10_000_000).to_string();
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_password_change_changes_the_version_that_cached_failures_are_tied_to() {
+    fn the_password_version_of_an_account_changes_with_a_password_change_but_not_with_a_failed_bind() {
         let mark = |changed: &str, failed: &str| {
             let attributes: [(&str, &[&str]); 3] =
                 [("entryUUID", &["a"]), ("pwdChangedTime", &[changed]), ("pwdFailureTime", &[failed])];

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn all_members_agree_on_the_coordinators_and_names_are_spread_evenly() {
+    fn all_members_agree_on_which_member_coordinates_a_bind_name_and_the_names_are_spread_evenly() {
         let nodes = [11, 22, 33, 44, 55];
         let mut counts = std::collections::BTreeMap::new();
         for number in 0..10_000 {
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_names_of_a_departed_member_get_a_new_coordinator() {
+    fn when_a_member_leaves_only_the_bind_names_that_it_coordinated_move_to_another_member() {
         let (before, after) = (view(1, &[2, 3, 4], false), view(1, &[2, 4], false));
         for number in 0..2_000 {
             let was = coordinator(&before, 1, &credential(number));

@@ -75,14 +75,14 @@ mod tests {
     }
 
     #[test]
-    fn a_client_cannot_take_an_account_mutex_by_binding_with_the_made_up_name_and_password_behind_it() {
+    fn a_client_cannot_take_an_account_mutex_by_binding_with_the_mutexs_internal_name_and_password() {
         assert_eq!(escape_lock_password(b"\0account x", b"turn"), b"\0turn");
         assert_eq!(escape_lock_password(b"\0account x", b"other"), b"other");
         assert_eq!(escape_lock_password(b"uid=alice", b"turn"), b"turn");
     }
 
     #[test]
-    fn a_partitioned_member_may_forward_a_bind_only_in_the_first_half_of_its_time_slice() {
+    fn during_a_partition_members_take_turns_and_each_forwards_binds_only_in_the_first_half_of_its_turn() {
         let waits =
             [900, 1_099, 1_100, 1_149, 1_150, 1_199].map(|now| time_until_own_slice(2, 3, Tick(now)).as_millis());
         assert_eq!(waits, [200, 1, 0, 0, 250, 201]);

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiter_asks_the_next_coordinator_when_its_coordinator_disappears() {
+    fn a_waiting_bind_asks_the_next_coordinating_member_when_the_current_one_disappears() {
         for gone in [Permission::Unable, Permission::AskAgain] {
             let mut attempt = AskCoordinator::new(false, ProcessTick(0), LIMIT);
             assert_eq!(attempt.told(Permission::Waiting, ProcessTick(1)), AskCoordinatorStep::Await);

@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_successor_with_a_different_clock_inherits_the_start_time_and_the_gaps() {
+    fn a_member_that_takes_over_statistics_inherits_their_start_time_and_gaps_despite_a_different_clock() {
         let mut leaver = Continuity::new(0);
         sees(&mut leaver, &[(1, "crashes"), (2, "leaves too")], 10);
         sees(&mut leaver, &[(2, "leaves too")], 20);

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn no_prevented_lockout_is_counted_if_the_account_may_not_exist_or_other_members_sent_enough_to_lock_it() {
+    fn a_lockout_is_not_counted_as_prevented_if_the_account_may_not_exist_or_was_locked_anyway() {
         let lockouts = Lockouts::default();
         let fail =
             |known: Option<u32>, minute| lockouts.failed(&ALICE, HERE, &policy(), |_| known, Tick(minute * MINUTE));

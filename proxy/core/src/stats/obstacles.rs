@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_stays_bounded_under_a_flood_and_keeps_the_latest_binds() {
+    fn the_table_of_locked_out_and_blocked_binds_stays_bounded_under_a_flood_and_keeps_the_latest() {
         let mut binds = BlockedBinds::default();
         for number in 1..=10_000_u64 {
             let key = NameKey(u128::from(number).to_be_bytes());

@@ -457,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ldap_version_changes_the_attempt_digest_but_not_the_password_digest() {
+    fn ldapv2_and_ldapv3_binds_with_one_password_have_different_hashes_that_map_to_one_password_hash() {
         let keys = keys(1, None);
         for password in 0..100_u8 {
             let [old, new] =

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sources_tag_depends_on_its_application_and_its_quota_bucket_on_its_address() {
+    fn sources_of_one_application_share_an_identity_but_their_cache_quota_is_per_address() {
         let [webmail, wiki] = ["Webmail", "Wiki"].map(|name| Some(ApplicationId::of(name)));
         let address = source("10.0.0.1");
         let pod = address.with_application(webmail);
@@ -142,7 +142,7 @@ mod tests {
     /// State files contain an application's placeholder address, so it must not change. The BLAKE3 hash of "abc" begins
     /// with 6437b3ac.
     #[test]
-    fn the_placeholder_address_of_an_application_name_never_changes() {
+    fn the_placeholder_address_that_represents_an_application_in_state_files_never_changes() {
         assert_eq!(ApplicationId::of("abc").address().to_string(), "ff00:0:6437:b3ac::");
     }
 

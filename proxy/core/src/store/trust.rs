@@ -212,7 +212,7 @@ mod tests {
     /// Within one morning everyone's password is changed elsewhere, and an old device of each person fails. Each person
     /// also logs in about every five minutes with the new password.
     #[test]
-    fn a_morning_of_password_changes_does_not_make_the_server_suspect() {
+    fn a_morning_of_password_changes_is_not_mistaken_for_a_server_outage() {
         for people in [5, 20, 200, 5_000_u32] {
             let mut trust = Trust::default();
             // A multiplicative hash, so that events do not come at even intervals.
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_stays_suspect_over_a_quiet_night_until_users_log_in() {
+    fn a_suspected_server_outage_lasts_through_a_quiet_night_until_users_log_in() {
         let mut trust = Trust::default();
         assert!(suspected_at(&mut trust, (0..5).map(|who| (who, who as u32, true))).is_some());
         let morning = 10 * 3600;

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_attempts_within_a_window_is_derived_from_the_escalation_level() {
+    fn the_number_of_recent_attempts_is_estimated_from_how_often_the_ttl_has_doubled() {
         let [ttl, max_ttl, first_ttl] = [900, 86_400, 10].map(Duration::from_secs);
         let ttls = Ttls { ttl, max_ttl, first_ttl, servers: Servers::One };
         let within = |level, minutes: Option<u64>| {
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_covers_attempts_that_were_sent_before_it() {
+    fn an_event_time_applies_to_bind_attempts_sent_at_or_before_it_but_not_to_later_ones() {
         assert!(!EventTime::NEVER.covers(Tick(0)));
         assert!(EventTime::at(Tick(0)).covers(Tick(0)));
         assert!(EventTime::at(Tick(5)).covers(Tick(5)) && !EventTime::at(Tick(5)).covers(Tick(6)));

@@ -162,7 +162,7 @@ fn a_store_without_capacity_still_coalesces_identical_attempts() {
 }
 
 #[test]
-fn too_many_distinct_answers_are_cached_without_text_and_oversized_answers_are_not_cached() {
+fn answers_are_cached_without_text_beyond_1024_distinct_ones_and_not_at_all_if_oversized() {
     let policy = bindproxy_core::store::StorePolicy {
         rules: bindproxy_core::store::VerdictRules::new(&bindproxy_config::Verdicts {
             preset: bindproxy_config::VerdictPreset::Auto,

@@ -112,7 +112,7 @@ fn a_phone_that_retries_late_gets_at_most_one_attempt_more_than_its_ttls_allow()
 }
 
 #[test]
-fn three_members_forward_no_more_cached_passwords_to_test_for_an_outage_than_one() {
+fn a_cluster_retries_no_more_cached_passwords_to_detect_the_end_of_an_outage_than_a_single_proxy() {
     let extra_tries = [1, 3].map(|members| {
         let mut site = Site::new(members, 200);
         site.refuse_all_for(600);
@@ -151,7 +151,7 @@ fn a_very_small_site_recovers_from_a_long_outage_when_the_first_ttl_ends() {
 }
 
 #[test]
-fn the_end_of_an_outage_clears_failures_of_unknown_passwords_but_not_failures_from_before_it() {
+fn the_end_of_an_outage_clears_the_failures_cached_during_it_but_not_earlier_ones() {
     let mut site = Site::new(1, 20);
     for _ in 0..2 {
         site.log_in(0, "old", false);
@@ -176,7 +176,7 @@ fn a_flapping_backend_gives_a_phone_only_one_additional_attempt_in_total() {
 }
 
 #[test]
-fn test_binds_in_a_new_outage_do_not_inherit_the_backoff_of_an_earlier_suspected_outage() {
+fn recovery_from_an_outage_is_not_slowed_by_the_backoff_from_an_earlier_suspected_outage() {
     let mut site = Site::new(1, 23);
     for _ in 0..360 {
         (0..3).for_each(|phone| _ = site.log_in(phone, "right", false));

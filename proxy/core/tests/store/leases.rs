@@ -247,7 +247,7 @@ fn an_attempt_whose_outcome_is_never_reported_does_not_block_identical_binds_for
 }
 
 #[test]
-fn only_a_password_that_has_just_succeeded_again_is_forwarded_without_asking_for_permission() {
+fn only_a_password_that_has_just_succeeded_twice_is_forwarded_without_waiting_for_identical_binds() {
     let mut world = World::new();
     let needs_no_lease = |world: &World, password: &str| {
         let credential = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", password.as_bytes());

@@ -74,7 +74,7 @@ fn new_records_are_stored_only_under_the_current_hash() {
 }
 
 #[test]
-fn a_flush_or_password_change_ends_a_legacy_failure_whether_or_not_it_was_copied_to_the_new_hash() {
+fn a_flush_or_password_change_clears_a_failure_cached_under_a_legacy_hash() {
     let purges: [fn(&mut World, &str); 3] = [
         |world, name| drop(world.cache.flush(FlushScope::Name(name.as_bytes()), world.now)),
         |world, name| drop(world.cache.password_changed(name.as_bytes(), world.now)),

@@ -138,7 +138,7 @@ fn a_name_keeps_only_its_latest_sixteen_failures_from_peers() {
 }
 
 #[test]
-fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_keeps_only_its_escalation_level() {
+fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_is_kept_only_to_lengthen_the_next_ttl() {
     let (cache, now) = (empty(), Tick(500_000_000));
     let fact = FailureFact { expires: now.after(Duration::from_secs(10 * MAX_TTL)), ..peer_failure(1, now) };
     let merged = cache.merge(&Fact::Failure(fact.clone()), now);
@@ -164,7 +164,7 @@ fn a_ttl_from_a_peer_is_capped_and_an_expired_failure_keeps_only_its_escalation_
 }
 
 #[test]
-fn a_failure_whose_attempt_began_before_the_stored_one_is_not_recorded() {
+fn a_late_failure_does_not_replace_a_newer_failure_of_the_same_password_from_a_peer() {
     let mut world = World::new();
     let lease = world.lead("cn=a", "p");
     let credential = *lease.credential();
@@ -256,7 +256,7 @@ fn repeated_successes_of_the_last_known_good_password_are_not_all_gossiped() {
 }
 
 #[test]
-fn an_unreplicated_success_is_replicated_once_it_invalidates_a_failure() {
+fn a_peer_that_gossips_a_failure_is_told_about_a_later_success_of_the_same_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
@@ -275,7 +275,7 @@ fn an_unreplicated_success_is_replicated_once_it_invalidates_a_failure() {
 }
 
 #[test]
-fn an_unreplicated_success_survives_the_success_of_another_password() {
+fn a_success_not_yet_gossiped_is_kept_when_a_peer_reports_the_success_of_another_password() {
     let mut world = World::new();
     world.succeed("cn=a", "p");
     world.pass(5);
@@ -295,7 +295,7 @@ fn an_unreplicated_success_survives_the_success_of_another_password() {
 }
 
 #[test]
-fn a_third_correct_password_within_the_ttl_clears_no_cached_failure() {
+fn logins_that_alternate_between_three_correct_passwords_do_not_clear_a_cached_failure() {
     let mut world = World::new();
     world.fail("cn=a", "stale");
     for round in 0..10 {

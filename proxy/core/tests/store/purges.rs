@@ -10,7 +10,7 @@ fn late(effects: &[StoreEffect]) -> bool {
 }
 
 #[test]
-fn a_password_change_clears_all_failures_and_their_escalation_levels() {
+fn a_password_change_clears_all_cached_failures_and_resets_their_ttl_backoff() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);
@@ -117,7 +117,7 @@ fn a_success_invalidates_an_earlier_failure_even_after_another_password_has_succ
 }
 
 #[test]
-fn a_failing_known_good_password_ends_the_other_failures_but_keeps_their_escalation_levels() {
+fn a_failing_known_good_password_clears_the_names_other_failures_but_keeps_their_ttl_backoff() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "new");
@@ -156,7 +156,7 @@ fn the_last_known_good_password_does_not_depend_on_the_order_of_simultaneous_suc
 }
 
 #[test]
-fn a_failing_known_good_password_ends_the_other_failures_only_once_per_ttl() {
+fn a_failing_known_good_password_clears_the_names_other_cached_failures_only_once_per_ttl() {
     let mut world = World::new();
     // Two right passwords (an application password, say) of which each fails now and then.
     world.succeed("cn=a", "good");
@@ -174,7 +174,7 @@ fn a_failing_known_good_password_ends_the_other_failures_only_once_per_ttl() {
 }
 
 #[test]
-fn other_attempts_in_flight_become_outdated_when_the_last_known_good_password_fails() {
+fn the_failure_of_a_bind_that_was_in_flight_when_the_known_good_password_failed_is_not_cached() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.tick();

@@ -20,7 +20,7 @@ fn a_failure_cached_under_the_previous_key_still_rejects_binds() {
 }
 
 #[test]
-fn escalation_levels_and_known_good_passwords_move_to_the_current_key() {
+fn ttl_backoff_and_known_good_passwords_carry_over_to_the_new_hashing_key() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.succeed("cn=b", "good");
@@ -57,7 +57,7 @@ fn a_bind_waits_for_an_identical_attempt_in_flight_under_the_previous_key() {
 }
 
 #[test]
-fn a_failing_password_known_good_under_the_previous_key_ends_the_other_failures() {
+fn a_password_known_good_under_the_previous_key_clears_the_names_other_failures_when_it_fails() {
     let mut world = World::new();
     world.succeed("cn=a", "old");
     world.fail("cn=a", "new");
@@ -68,7 +68,7 @@ fn a_failing_password_known_good_under_the_previous_key_ends_the_other_failures(
 }
 
 #[test]
-fn a_failing_password_known_good_under_the_current_key_ends_failures_under_the_previous_key() {
+fn a_password_known_good_under_the_new_key_clears_failures_under_the_old_key_when_it_fails() {
     let mut world = World::new();
     world.fail("cn=a", "new");
     world.cache.set_policy(rotated());
@@ -119,7 +119,7 @@ fn told_by_a_member_without_the_new_key(happens: impl FnOnce(&mut World)) -> Wor
 }
 
 #[test]
-fn a_record_that_invalidates_a_failure_under_the_old_key_also_applies_under_the_new_key() {
+fn a_password_change_or_success_gossiped_under_the_old_key_clears_a_failure_under_the_new_key() {
     let answer_after = |happens: fn(&mut World)| told_by_a_member_without_the_new_key(happens).succeed("cn=a", "p");
     assert_eq!(
         answer_after(|lagging| drop(lagging.cache.password_changed(b"cn=a", lagging.now))),

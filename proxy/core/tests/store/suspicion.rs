@@ -11,7 +11,7 @@ fn two_servers() -> World {
 }
 
 #[test]
-fn a_password_that_may_be_new_first_gets_the_short_ttl() {
+fn with_two_servers_a_first_failure_gets_the_short_ttl_because_the_password_may_not_have_replicated() {
     let mut world = two_servers();
     world.succeed("cn=a", "old");
     let mut ttls = Vec::new();

@@ -36,7 +36,7 @@ fn each_further_failure_doubles_the_ttl_up_to_the_maximum() {
 }
 
 #[test]
-fn the_escalation_level_expires_when_the_password_is_no_longer_tried() {
+fn the_ttl_backoff_of_a_password_is_forgotten_when_the_password_is_no_longer_tried() {
     let mut world = World::new();
     world.fail("cn=a", "old");
     world.pass(TTL + MAX_TTL - 1);
@@ -56,7 +56,7 @@ fn a_success_with_another_password_keeps_the_cached_failure() {
 }
 
 #[test]
-fn a_success_clears_the_passwords_failure_and_its_escalation_level() {
+fn a_success_clears_the_passwords_cached_failure_and_resets_its_ttl_backoff() {
     let mut world = World::new();
     world.fail("cn=a", "p");
     world.pass(TTL);

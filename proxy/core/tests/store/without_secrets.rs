@@ -27,7 +27,7 @@ fn gossip(from: &BindCache<u64>, to: &BindCache<u64>, world: &World) {
 }
 
 #[test]
-fn failures_restored_without_a_password_hash_count_but_do_not_duplicate_or_evict_real_ones() {
+fn failures_restored_without_password_hashes_are_counted_and_replaced_by_their_gossiped_originals() {
     for failures in [3, 16] {
         let mut world = World::new();
         for password in [100, 101] {

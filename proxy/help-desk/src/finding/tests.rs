@@ -143,7 +143,7 @@ fn devices_are_counted_by_password_and_by_named_source() {
 }
 
 #[test]
-fn five_attempts_across_pods_count_as_an_old_password_but_do_not_hide_guesses() {
+fn one_password_tried_from_five_pods_is_diagnosed_as_old_but_many_passwords_as_guessing() {
     let finding = |pods: u8, tries, remembered: &[u32]| {
         let devices: Vec<_> = (0..pods).map(|pod| sending(1, tries, &pod.to_string(), None)).collect();
         Diagnosis::of(&account(|_| {}), &failed(&devices, remembered)).finding()
@@ -173,7 +173,7 @@ fn if_repeated_passwords_may_be_unrecorded_the_diagnosis_says_that_the_record_is
 }
 
 #[test]
-fn a_device_record_that_began_after_a_failure_is_reported_as_incomplete() {
+fn the_diagnosis_says_if_the_proxys_record_of_devices_does_not_reach_back_to_a_failure() {
     let young = Failures { coverage: Coverage::Exact(Duration::from_secs(180)), ..failed(&[], &[1]) };
     let gap = "bindproxy has a full record of only the last 3 minutes.";
     assert_eq!(sentence(&account(|_| {}), &young), format!("Alice can log in. No old password is known, but {gap}"));
@@ -345,7 +345,7 @@ fn a_block_names_the_whole_ipv6_network_and_an_application_without_its_address()
 }
 
 #[test]
-fn a_blocked_source_is_reported_first_followed_by_the_state_for_other_applications() {
+fn the_diagnosis_names_the_blocked_source_first_and_then_says_whether_other_applications_work() {
     const BLOCKED: &str = "Alice cannot log in through Mail server (10.20.4.17) for 23 minutes, until 2026-12-22 14:31 UTC, \
                            because too many different passwords came from there. Applications at other addresses ";
     let login = Some(Duration::from_secs(HOUR));
@@ -487,7 +487,7 @@ fn a_phone_that_retries_after_a_lockout_in_shadow_mode_is_not_reported_as_bypass
 }
 
 #[test]
-fn failures_are_not_blamed_on_other_systems_if_one_during_the_lockout_may_have_replaced_earlier_ones() {
+fn no_failures_are_blamed_on_other_systems_if_a_device_kept_failing_during_the_lockout() {
     let phone = Offender { first_seen_seconds_ago: 9 * HOUR, ..device(0, 40, 1) };
     assert_eq!(numbers(&account(lock), &refused(&[60], failed(&[phone], &[]))), None);
 }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_incoming_only_if_just_the_inviting_host_made_it() {
+    fn a_joining_host_takes_a_change_from_an_invitation_only_if_the_inviting_host_alone_made_it() {
         let common = Revisions::after_sending(None, &with("a"));
         for (own, sent, expected) in [
             ("a", "a", None),
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invitation_from_a_host_that_missed_a_change_overwrites_nothing() {
+    fn a_cluster_invitation_from_a_host_that_missed_a_change_does_not_overwrite_that_change() {
         let backup = Revisions::after_sending(None, &with("a"));
         let current = Revisions::after_sending(Some(backup.clone()), &with("b"));
         for sent in ["a", "c"] {
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_common_revision_record_only_additions_are_applied() {
+    fn a_cluster_invitation_only_adds_missing_values_if_the_hosts_share_no_revision_history() {
         let record = Revisions::after_sending(None, &with("a"));
         let unrelated = Revisions { origin: record.origin.wrapping_add(1), ..record.clone() };
         for own in [None, Some(&unrelated)] {

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_of_a_key_rotation_are_not_reported_as_a_difference_but_two_new_keys_are() {
+    fn key_rotation_is_not_reported_as_a_settings_mismatch_unless_members_rotate_to_different_keys() {
         let of = |own: &[u8], theirs: &[u8]| member(own, &[]).compare(&member(theirs, &[])).unwrap();
         for (own, theirs) in [(&[1, 2][..], &[1][..]), (&[2, 1], &[1, 2]), (&[2], &[2, 1]), (&[2, 1], &[1])] {
             assert_eq!(of(own, theirs), Comparison { settings: vec![], rotation: vec![HASH_KEY.to_owned()] });
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_compared_during_a_key_rotation_and_passwords_only_for_the_same_service_account() {
+    fn members_compare_settings_during_key_rotation_and_compare_passwords_only_of_the_same_service_account() {
         let own = member(&[2, 1], &[(SOFT_LOCKOUT, b"on"), (ACCOUNT, b"a"), (PASSWORD, b"x")]);
         let theirs = |account| member(&[1], &[(SOFT_LOCKOUT, b"off"), (ACCOUNT, account), (PASSWORD, b"y")]);
         assert_eq!(own.compare(&theirs(b"a")).unwrap().settings, [PASSWORD, SOFT_LOCKOUT]);

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_host_is_reported_by_its_list_entry_until_it_is_met_and_then_by_its_node_name() {
+    fn a_missing_member_is_reported_by_its_configured_address_until_its_node_name_is_known() {
         let mut known = KnownMembers::default();
         assert_eq!(absent_after(&mut known, &["a", ""]), ["host2.example:7946"]);
         assert!(absent_after(&mut known, &["a", "b", "c"]).is_empty());
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_cannot_reach_its_own_entry_does_not_report_itself_as_missing() {
+    fn a_member_that_cannot_reach_its_own_listed_address_does_not_report_itself_as_missing() {
         let (mut known, mut of_other) = (KnownMembers::default(), KnownMembers::default());
         let (present, sightings) = (["a", "b"].into(), seeing(&["", "b"]));
         assert!(known.absent(&["host1", "b"].into(), &sightings).is_empty());
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn removing_a_member_and_undoing_that_take_precedence_over_an_older_member_list() {
+    fn merging_an_older_member_list_reverts_neither_the_removal_of_a_member_nor_its_reinstatement() {
         let mut known = KnownMembers::default();
         absent_after(&mut known, &["a", "b"]);
         let (backup, sightings) = (known.clone(), seeing(&["a", ""]));

@@ -98,7 +98,7 @@ mod tests {
     use crate::codec::build;
 
     #[test]
-    fn a_bind_keeps_its_message_id_only_while_the_ids_increase() {
+    fn a_bind_is_renumbered_unless_its_message_id_exceeds_the_earlier_ids_on_the_connection() {
         let (mut ids, own) = (MessageIds::default(), FIRST_OWN_ID);
         assert_eq!([1, 1, 1, 2, 2, own + 2].map(|id| ids.for_bind(id)), [1, own, own + 1, 2, own + 2, own + 3]);
         ids.note_forwarded(7);

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_consecutive_results_count_towards_the_thresholds() {
+    fn only_consecutive_health_check_results_count_towards_marking_a_server_down_or_up() {
         let policy = HealthCheck::default();
         let mut health = Availability::default();
         for result in
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_would_harm_clients_is_marked_down_at_once_without_waiting_for_the_threshold() {
+    fn one_health_check_marks_a_server_down_if_it_shows_that_using_the_server_would_harm_clients() {
         let policy = HealthCheck::default();
         let mut health = Availability::default();
         assert_eq!(health.record(ProbeResult::Harmful, &policy), Some(Transition::Down));

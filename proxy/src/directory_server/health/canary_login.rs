@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_whose_write_was_rejected_tests_the_primary_once_and_the_backoff_doubles_up_to_an_hour() {
+    fn the_delay_between_failed_test_logins_at_the_primary_doubles_up_to_an_hour() {
         let (mut canaries, [writer, reader]) =
             (CanaryLogins::default(), [b"writer", b"reader"].map(|it| NameHash::of(it)));
         let mut minutes = Vec::new();
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_chosen_to_test_an_empty_looking_primary_stay_chosen_until_one_test_login_fails() {
+    fn one_failed_test_login_at_the_primary_cancels_the_test_logins_planned_for_other_clients() {
         let (mut canaries, now) = (CanaryLogins::default(), ProcessTick(0));
         let [first, second, third] = [b"1", b"2", b"3"].map(|it| NameHash::of(it));
         assert!([first, second, third].iter().all(|writer| canaries.choose(*writer, now)));

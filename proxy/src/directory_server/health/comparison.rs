@@ -138,7 +138,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_failing_base_entry_degrades_a_server_if_another_server_can_read_it_or_no_base_entry_works() {
+    fn a_failed_base_entry_search_degrades_a_server_if_it_works_elsewhere_or_all_base_searches_fail() {
         let table: [(&[BaseAnswer], &[BaseAnswer], Option<Degradation>); 19] = [
             (&[Dropped], &[Entry], Some(Degradation::Disconnects)),
             (&[Dropped], &[Dropped], None),
@@ -166,7 +166,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_failing_suffix_is_only_a_partial_problem_if_another_works_unless_base_dns_are_configured() {
+    fn one_failing_suffix_degrades_a_server_only_partly_if_another_works_and_no_base_dns_are_configured() {
         let is_partial = |own: View, hides_entries| {
             let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], hides_entries);
             symptoms.iter().map(|symptom| symptom.is_partial).collect::<Vec<_>>()
@@ -179,7 +179,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_test_bind_error_degrades_a_server_only_if_a_populated_server_answers_that_bind_normally() {
+    fn an_error_for_the_health_check_bind_degrades_a_server_only_if_a_nonempty_server_answers_it_normally() {
         let binding = |base, code: Option<u32>| View { bind_answer: code.map(BindAnswer::of), ..view(&[base]) };
         let others = [(Entry, Some(49)), (Entry, Some(53)), (Entry, None), (Missing, Some(49))];
         let found = others.map(|(base, code)| binding(Entry, Some(53)).degradation(&[&binding(base, code)]));

@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn one_failed_login_is_forgotten_after_a_minute_but_many_are_kept_to_be_tried_at_another_server() {
+    fn an_isolated_login_failure_is_forgotten_but_mass_failures_are_kept_for_a_retry_at_another_server() {
         let mut failed = FailedLogins::default();
         failed.refused_good_password(LOGINS[0], false, second(0));
         failed.sweep(false, true, second(60));
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_that_time_out_in_a_row_go_to_another_server_until_the_first_answers_a_bind() {
+    fn after_three_login_timeouts_logins_go_to_another_server_until_the_slow_server_answers_a_bind() {
         let (mut failed, policy, limit) = (FailedLogins::default(), HealthCheck::default(), Duration::from_secs(10));
         let redispatched = [0, 1, 2].map(|number| {
             failed.timed_out(LOGINS[number], limit, &policy, second(0));

@@ -76,7 +76,7 @@ mod tests {
     use crate::codec::code;
 
     #[test]
-    fn evidence_that_entries_are_only_hidden_is_dropped_when_the_base_entry_appears_not_when_a_read_fails() {
+    fn evidence_that_a_server_hides_entries_is_kept_after_a_failed_read_until_its_base_entry_appears() {
         let view = |answer| View { anonymous: vec![("dc=corp".to_owned(), answer)], ..View::default() };
         let after = |answer| Proof::HasEntries.after_check(Some(&view(BaseAnswer::Missing)), &view(answer));
         for fault in

@@ -121,7 +121,7 @@ mod tests {
     use super::rule;
 
     #[test]
-    fn a_suggested_rule_contains_neither_name_nor_password() {
+    fn a_cache_rule_suggested_for_an_unrecognized_rejection_contains_neither_user_name_nor_password() {
         for (text, words) in [
             ("Incorrect password", "Incorrect password"),
             ("ERR_229 Cannot authenticate user uid=amoreau,dc=corp", "ERR_229 Cannot authenticate user"),

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn only_as_many_sessions_as_needed_are_asked_to_share_connections_largest_group_and_oldest_first() {
+    fn only_the_needed_number_of_sessions_is_asked_to_share_connections_oldest_of_the_largest_group_first() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 0));
         assert!(ask(&candidates, 2, 500));
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_session_group_is_not_asked_to_share_connections_in_place_of_a_large_groups_new_logins() {
+    fn connection_sharing_waits_for_a_large_group_of_new_sessions_instead_of_using_a_small_group() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 5, 1_000));
         assert!(ask(&candidates, 1, 1_499));
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_told_to_go_last_are_asked_to_share_connections_after_those_of_smaller_session_groups() {
+    fn deprioritized_sessions_are_the_last_to_be_asked_to_share_connections_even_in_the_largest_group() {
         let candidates = Arc::default();
         let (small, large) = (group(&candidates, 3, 0), group(&candidates, 4, 0));
         large[..3].iter().for_each(Candidate::go_last);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_not_polled_since_it_was_asked_to_share_a_connection_does_not_count_as_busy() {
+    fn no_other_session_is_asked_to_share_a_connection_while_the_task_of_the_asked_session_has_not_run() {
         let candidates = Arc::default();
         let members = group(&candidates, 4, 0);
         members[0].keeps_connection(Waker::noop());

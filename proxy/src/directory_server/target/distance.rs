@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_connection_needs_no_probe_if_another_idled_longer_and_the_health_check_connection_works() {
+    fn an_idle_connection_is_reused_untested_if_another_survived_idling_as_long_and_health_checks_work() {
         let (mut idle_time, seconds) = (SafeIdleTime::default(), Duration::from_secs);
         idle_time.survived(seconds(9));
         idle_time.survived(seconds(5));

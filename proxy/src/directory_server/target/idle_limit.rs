@@ -84,13 +84,13 @@ mod tests {
     }
 
     #[test]
-    fn after_two_closes_at_the_same_idle_time_connections_idle_at_most_four_fifths_as_long_for_an_hour() {
+    fn after_a_server_twice_closes_connections_at_one_idle_time_the_proxy_closes_them_earlier_for_an_hour() {
         assert_eq!(kept(&[(100, 60)], 200), 600);
         assert_eq!([200, 3_799, 3_800].map(|second| kept(&[(100, 60), (200, 61)], second)), [48, 48, 600]);
     }
 
     #[test]
-    fn a_spare_connection_gets_a_keepalive_only_just_before_a_short_idle_limit() {
+    fn a_spare_connection_gets_a_keepalive_only_just_before_a_short_idle_timeout_of_the_server() {
         for (limit, expected) in [(2, Some(1)), (12, Some(10)), (240, Some(238)), (300, None), (600, None)] {
             let first = (0..limit).find(|idle| needs_keepalive(Duration::from_secs(*idle), Duration::from_secs(limit)));
             assert_eq!(first, expected, "{limit}");

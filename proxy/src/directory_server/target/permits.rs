@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn permits_are_bounded_and_go_to_the_oldest_waiter() {
+    fn connection_permits_are_limited_and_go_to_the_oldest_waiter() {
         let permits = Permits::new(1);
         let held = permits.try_take().unwrap();
         assert!(permits.try_take().is_none());
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn waiters_that_gave_up_are_skipped() {
+    fn waiters_that_gave_up_get_no_connection_permit() {
         let permits = Permits::new(1);
         let held = permits.try_take().unwrap();
         drop(permits.wait(0, ProcessTick(0)).unwrap());
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_raised_limit_serves_waiters_at_once() {
+    fn raising_the_connection_limit_grants_permits_to_waiters_at_once() {
         let permits = Permits::new(1);
         let _held = permits.try_take().unwrap();
         let mut waiter = permits.wait(0, ProcessTick(0)).unwrap();

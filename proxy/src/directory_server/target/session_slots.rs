@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn waiters_that_gave_up_are_skipped() {
+    fn waiting_sessions_that_gave_up_get_no_connection_slot() {
         let slots = SessionSlots::new(1);
         let held = slots.try_take(SlotKind::Login).unwrap();
         drop(slots.wait(SlotKind::Login).unwrap());
@@ -272,12 +272,12 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_queues_while_there_is_room_is_served_at_once() {
+    fn a_session_that_queues_while_a_connection_slot_is_free_gets_it_at_once() {
         assert!(SessionSlots::new(1).wait(SlotKind::Unauthenticated).unwrap().try_recv().is_ok());
     }
 
     #[test]
-    fn a_changed_limit_applies_to_new_slots_only() {
+    fn changing_the_limit_on_connection_slots_does_not_affect_slots_already_held() {
         let slots = SessionSlots::new(2);
         let mut held = take(&slots, 3, SlotKind::Login);
         assert_eq!(held.len(), 2);
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_slots_of_anonymous_clients_can_be_returned() {
+    fn only_anonymous_clients_can_be_asked_to_give_up_their_connection_slots() {
         let slots = SessionSlots::new(1);
         let slot = slots.try_take(SlotKind::Unauthenticated).unwrap();
         assert!(slots.some_can_be_returned());
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn successful_logins_take_the_slots_of_binds_in_flight_without_exceeding_the_limit() {
+    fn binds_that_succeed_keep_their_connection_slots_only_up_to_the_session_limit() {
         let slots = SessionSlots::new(3);
         let binds = take(&slots, 9, SlotKind::Bind);
         let mut logins = take(&slots, 2, SlotKind::Login);
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_waiting_login_gets_a_returned_slot_although_a_bind_is_in_flight() {
+    fn a_freed_connection_slot_goes_to_a_waiting_login_even_while_another_bind_is_in_flight() {
         let slots = SessionSlots::new(1);
         let _bind = slots.try_take(SlotKind::Bind).unwrap();
         let held = slots.try_take(SlotKind::Login).unwrap();

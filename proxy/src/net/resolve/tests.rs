@@ -189,7 +189,7 @@ async fn queries_to_a_silent_server_do_not_pile_up() {
 }
 
 #[tokio::test]
-async fn a_late_answer_takes_precedence_over_a_later_server_that_does_not_know_the_name() {
+async fn a_slow_answer_from_an_earlier_name_server_takes_precedence_over_not_found_from_a_later_one() {
     let public = Server::always(UNKNOWN).await;
     let asked = public.asked.clone();
     let slow =

@@ -27,7 +27,7 @@ async fn log_in(run: &Run, member: usize, server: usize) -> Client {
 }
 
 #[test]
-fn clients_leave_a_server_that_dns_has_not_listed_for_five_minutes_without_interruption() {
+fn clients_leave_a_server_once_dns_has_omitted_it_for_five_consecutive_minutes() {
     simulate(Site::of(&[Discovered; 2]), async |run| {
         let mut client = log_in(run, 0, 0).await;
         for (event, seconds) in [(Omit(0), 280), (List(0), 10), (Omit(0), 299)] {
@@ -123,7 +123,7 @@ fn a_paged_search_begun_after_the_server_was_removed_does_not_delay_the_disconne
 }
 
 #[test]
-fn a_standby_that_only_looks_empty_takes_over_from_a_primary_that_does_not_recover() {
+fn a_standby_that_wrongly_appears_empty_takes_over_from_a_primary_that_does_not_recover() {
     for fault in [Stalled, Busy, Silent, Refusing] {
         for appearance in [CloseToAnonymous(1), LacksContextCsn(1)] {
             simulate(Site::of(&[Own; 2]).after(appearance), async |run| {
@@ -157,7 +157,7 @@ async fn stall_primary(run: &mut Run) {
 }
 
 #[test]
-fn a_standby_without_a_context_csn_takes_over_with_soft_lockout() {
+fn a_standby_without_a_context_csn_takes_over_when_soft_lockout_is_enabled() {
     let site = Site { has_soft_lockout: true, shows_users: true, ..Site::of(&[Own; 2]) }.with_service_account();
     simulate(site.after(LacksContextCsn(1)), async |run| {
         stall_primary(run).await;
@@ -178,7 +178,7 @@ fn a_partly_replicated_standby_causes_no_rejection_of_a_correct_password_while_t
 }
 
 #[test]
-fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty() {
+fn an_old_password_is_tried_only_once_by_all_members_at_a_standby_that_hides_its_entries() {
     simulate(Site { members: 3, ..Site::of(&[Own; 2]) }.after(CloseToAnonymous(1)), async |run| {
         stall_primary(run).await;
         for member in 0..3 {
@@ -196,7 +196,7 @@ fn an_old_password_fails_once_in_the_cluster_at_a_standby_that_only_looks_empty(
 }
 
 #[test]
-fn old_check_results_of_a_silent_server_make_no_other_look_empty_after_access_rules_change() {
+fn disabling_anonymous_access_does_not_make_servers_look_empty_compared_with_an_unresponsive_server() {
     simulate(Site::of(&[Own; 3]), async |run| {
         for (event, seconds) in [(Becomes(2, Silent), 60), (CloseToAnonymous(0), 7), (CloseToAnonymous(1), 30)] {
             pass(10).await;
@@ -262,7 +262,7 @@ fn a_standby_without_a_context_csn_takes_over_from_two_busy_servers() {
 }
 
 #[test]
-fn an_anonymous_search_succeeds_on_an_idle_high_latency_connection_that_needs_no_probe() {
+fn an_anonymous_search_succeeds_on_an_idle_connection_to_a_distant_server() {
     simulate(Site { latency_milliseconds: 90, ..Site::of(&[Own]) }, async |run| {
         for idle_seconds in [20, 20, 10, 10] {
             pass(idle_seconds).await;
@@ -439,7 +439,7 @@ async fn begin_move(run: &mut Run) {
 }
 
 #[test]
-fn an_incorrect_service_account_password_fails_once_in_the_cluster_however_long_a_reload_is_pending() {
+fn a_wrong_service_account_password_is_tried_only_once_while_a_reload_waits_to_be_applied() {
     simulate(before_move(), async |run| {
         begin_move(run).await;
         run.apply(ChangePassword);
@@ -475,7 +475,7 @@ fn a_rejected_service_account_password_is_not_retried_when_the_new_server_allows
 }
 
 #[test]
-fn a_reload_to_empty_servers_waits_for_their_data_even_if_all_servers_hide_their_entries() {
+fn a_reload_that_switches_to_empty_servers_waits_for_their_data_even_if_the_old_server_hides_entries() {
     let events = [CloseToAnonymous(0), Holds(1, Data::Empty), Holds(2, Data::Empty)];
     simulate(events.into_iter().fold(before_move(), Site::after), async |run| {
         begin_move(run).await;

@@ -356,7 +356,7 @@ fn the_device_list_omits_typos_and_truncates_long_names() {
 }
 
 #[test]
-fn only_known_accounts_count_as_people_and_no_login_name_is_shown_twice() {
+fn the_device_list_counts_only_known_accounts_as_people_and_shows_each_login_name_once() {
     let alice = device(Person { display_name: None, ..person("alice", "") }, "10.0.0.7", "VPN", 9, 60, 1);
     let gone = Offender { person: None, ..device(person("gone", ""), "10.0.0.7", "VPN", 9, 60, 1) };
     let offenders = Offenders { offenders: vec![alice, gone], ..Offenders::default() };

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ticket_is_rejected_by_keys_derived_for_another_scope() {
+    fn a_tls_session_ticket_is_rejected_by_keys_derived_from_the_same_secret_with_other_context_strings() {
         let other = TicketKeys::derive(&[1; 32], None, &[b"a", b"bc"]);
         assert_eq!(other.open(&ticket(&keys(1, None)), BEGIN), None);
     }

@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_text_shown_without_a_token_never_quotes_the_directorys_diagnostic_message() {
+    fn the_public_error_text_never_quotes_the_directorys_diagnostic_message() {
         let refused = ConnectError::StartTlsRefused { code: 53, diagnostic: "not for uid=alice".into() };
         let Fault { reason, detail, public_text } = fault(refused);
         assert_eq!(reason, UpstreamReason::TLSVerifyFailed);

@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn other_clients_wait_for_a_slow_one_only_briefly_and_only_at_its_limit_of_unread_answers() {
+    fn a_slow_client_with_too_many_unread_answers_pauses_a_shared_connection_briefly_and_is_then_cut_off() {
         let mut pacer = Pacer::default();
         assert_eq!(pacer.decide(true, false, ProcessTick(0)), Pace::Read);
         assert_eq!(pacer.decide(true, true, ProcessTick(5_000)), Pace::Pause);

@@ -54,7 +54,7 @@ fn names(list: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn ten_thousand_phones_are_all_found_and_counted() {
+fn ten_thousand_phones_with_old_passwords_are_all_found_and_counted() {
     let cluster = Cluster::new(&TWO_OTHERS[..1]);
     let policy = LockoutPolicy { max_failures: 3, window: None, lockout: None };
     for (member, phones) in cluster.all().into_iter().zip([0..7_000, 2_000..10_000]) {
@@ -76,7 +76,7 @@ fn ten_thousand_phones_are_all_found_and_counted() {
 }
 
 #[test]
-fn phones_that_were_fixed_weeks_ago_do_not_hide_current_offenders() {
+fn phones_that_stopped_failing_weeks_ago_do_not_hide_devices_that_send_old_passwords_now() {
     let cluster = Cluster::new(&TWO_OTHERS);
     let member = cluster.member("corp-1");
     (0..1_000).for_each(|phone| member.gets(&user(phone), "old", phone, 10));
@@ -90,7 +90,7 @@ fn phones_that_were_fixed_weeks_ago_do_not_hide_current_offenders() {
 }
 
 #[test]
-fn a_typo_does_not_list_a_fixed_phone_as_an_offender_again() {
+fn a_typo_on_a_phone_that_once_sent_an_old_password_is_not_reported_as_an_old_password() {
     let cluster = Cluster::new(&TWO_OTHERS);
     cluster.all().iter().for_each(|member| member.gets("uid=alice", "old", 1, 10));
     for (member, typed) in cluster.all().into_iter().zip(["rihgt", "rigth", "Right"]) {

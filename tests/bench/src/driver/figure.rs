@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_is_judged_by_the_median_and_is_missed_without_data() {
+    fn a_benchmark_target_is_compared_with_the_median_and_is_not_met_without_measurements() {
         assert_eq!(figure(Target::AtLeast(0.9), &[0.5, 0.95, 1.2]).verdict(), "met");
         assert_eq!(figure(Target::AtMost(1.15), &[1.1, 1.2, 1.3]).verdict(), "MISSED");
         assert_eq!(figure(Target::AtMost(1.15), &[]).verdict(), "NO DATA");
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_has_a_line_for_each_figure() {
+    fn the_result_table_has_a_line_for_each_benchmark_measurement() {
         let text = table(&[figure(Target::AtMost(2.0), &[1.0, 1.5]), figure(Target::Shown, &[40_000.0])]);
         let lines: Vec<&str> = text.lines().collect();
         assert_eq!(lines.len(), 4);

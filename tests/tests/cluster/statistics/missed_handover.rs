@@ -38,14 +38,14 @@ fn after_a_missed_handover(user: &str) -> (Lab, i64) {
 }
 
 #[test]
-fn a_member_that_missed_a_statistics_handover_asks_the_recipient_and_reports_no_missing_data() {
+fn a_member_that_missed_a_leaving_members_statistics_asks_their_recipient_and_reports_no_gap() {
     let (lab, began) = after_a_missed_handover("heir-stays");
     wait::until_true("a report without a gap", SOON, || is_as_early(counted_since(&report(&lab)), began));
     assert_eq!(report(&lab)["total"]["refused"], 4);
 }
 
 #[test]
-fn the_recipient_of_a_statistics_handover_tells_the_member_that_missed_it_before_leaving_too() {
+fn the_recipient_of_a_leaving_members_statistics_informs_an_unaware_member_before_it_leaves_itself() {
     let (mut lab, began) = after_a_missed_handover("heir-leaves");
     assert!(lab.pod_mut(HEIR).stop().success());
     assert!(is_as_early(counted_since(&report(&lab)), began));

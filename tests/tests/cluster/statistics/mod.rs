@@ -118,7 +118,7 @@ fn statistics_lost_in_a_crash_are_still_reported_as_missing_after_the_next_rolli
 }
 
 #[test]
-fn members_that_hang_or_die_during_a_statistics_handover_cause_no_extra_failed_bind_or_count() {
+fn a_member_that_hangs_or_dies_while_statistics_are_handed_over_causes_no_extra_failed_bind_or_count() {
     const INVENTED: u64 = 2_000;
     let mut site = Site::start(3, "Enforce");
     let users = site.add_people("owner", 10);

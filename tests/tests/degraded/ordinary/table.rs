@@ -35,7 +35,7 @@ fn days() -> Vec<(&'static str, Day)> {
 
 #[test]
 #[ignore = "a measurement, which needs haproxy"]
-fn beside_haproxy() {
+fn beside_haproxy_the_proxy_is_measured_under_routine_server_disturbances() {
     let days = days();
     let column = |front| {
         thread::scope(|scope| {

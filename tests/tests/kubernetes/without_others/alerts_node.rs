@@ -10,7 +10,7 @@ use crate::alerts::Watch;
     any(not(e2e_full), lacks = "own_cluster"),
     ignore = "takes minutes, and needs a cluster that was started here: make e2e-full"
 )]
-fn config_drift_fires_when_a_node_keeps_an_old_configuration() {
+fn the_config_drift_alert_fires_when_a_node_keeps_an_old_configuration() {
     alone_with_namespace("alerts-node", |namespace| {
         let watch = Watch::over(&[namespace.name()]);
         let directory = Upstream::shared();

@@ -16,7 +16,7 @@ use crate::others_kinds::{CERT_MANAGER, MONITORING, expect_known};
 /// Checks the chart's own monitors and alert rules with a real Helm upgrade. Those from each values file and from the
 /// manual's example are checked with a dry run.
 #[test]
-fn the_published_crds_keep_every_field_of_the_chart_and_the_manual() {
+fn the_prometheus_crds_drop_no_field_of_the_monitoring_objects_in_the_chart_and_the_manual() {
     alone_with_namespace("chart-kinds", |namespace| {
         let definitions = definitions::make();
         let with_pod_monitor = enabled(["metrics.podMonitor", "prometheusRule"]);

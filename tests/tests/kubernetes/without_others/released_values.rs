@@ -10,7 +10,7 @@ const VALUES: &str = "charts/bindproxy-operator/values.yaml";
 /// The test suite's own images take precedence over those in the old values file.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn the_operator_works_with_the_values_of_each_release() {
+fn the_operator_works_with_the_helm_values_file_of_each_release() {
     alone_with_namespace("released-values", |namespace| {
         let scratch = Scratch::new("values");
         let mut installations = Vec::new();

@@ -59,7 +59,7 @@ fn add_second_suffix(server: &DirectoryServer389) -> [String; 3] {
 
 /// Each directory configuration builds on the one before, because a new server takes long to start.
 #[test]
-fn init_reports_the_true_protection_for_each_directory_setup_from_a_new_server_to_local_policies() {
+fn init_correctly_reports_whether_accounts_are_protected_in_each_389_ds_setup() {
     let server = &DirectoryServer389::start_without_tls();
     server.turn_access_log_off();
     let service_account = &server.add_user("reader", PASSWORD);

@@ -19,7 +19,7 @@ use super::openldap::{POLICY, SECOND, Site, add_people};
 use super::{Expected, cleartext};
 
 #[test]
-fn manual_locks_and_a_lockout_under_an_earlier_policy_leave_accounts_reported_as_safe() {
+fn manual_locks_and_a_lockout_under_an_earlier_policy_cause_no_false_alarm_about_lockout_protection() {
     let site = Site::start(|_| Settings::default());
     let earlier = site.slapd.add_user("earlier", "right");
     for guess in ["one", "two", "three"] {
@@ -62,7 +62,7 @@ impl Script for CoincidentalLock {
 }
 
 #[test]
-fn a_manual_lock_that_looks_like_an_early_lockout_keeps_no_other_user_out() {
+fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_does_not_keep_other_users_from_logging_in() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdMaxFailure", "9")]);
     let front = Front::before(site.slapd.endpoint(), Arc::new(CoincidentalLock(Mutex::new(site.slapd.admin()))));
@@ -87,7 +87,7 @@ fn a_manual_lock_that_looks_like_an_early_lockout_keeps_no_other_user_out() {
 }
 
 #[test]
-fn a_default_policy_that_records_but_ignores_locks_is_reported_as_no_lockout() {
+fn a_default_policy_with_pwd_lockout_false_is_reported_as_never_locking_accounts() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE")]);
     front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", POLICY)]);
@@ -147,7 +147,7 @@ fn the_root_dns_of_three_glued_databases_cause_no_false_alarm() {
 }
 
 #[test]
-fn hidden_accounts_without_ppolicy_leave_the_safety_status_at_policy_unreadable() {
+fn without_a_password_policy_unreadable_accounts_do_not_change_the_policy_unreadable_status() {
     let site = Site::start(|files| Settings {
         after_database: format!(
             "database mdb\nsuffix {SECOND}\nrootdn {ADMIN}\ndirectory {}\n\

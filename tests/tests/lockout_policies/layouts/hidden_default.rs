@@ -35,7 +35,7 @@ fn locks_once(layout: &mut Layout<'_>, reason: &'static str) {
 }
 
 #[test]
-fn a_visible_policy_that_is_laxer_than_the_real_one_is_reported_after_one_early_lockout() {
+fn a_hidden_stricter_policy_is_reported_after_one_account_locks_earlier_than_expected() {
     let mut site = with_hidden_default(AFTER_TWENTY);
     let running = site.play("hidden default", |it| locks_once(it, "EarlyLockout"));
     site.slapd.reconfigure(&Settings::default());
@@ -54,7 +54,7 @@ fn a_service_account_with_its_own_non_locking_policy_makes_init_warn_of_a_hidden
 }
 
 #[test]
-fn an_unused_policy_that_ignores_locks_does_not_hide_an_early_lockout() {
+fn a_lockout_by_a_hidden_default_policy_is_reported_even_if_the_visible_policy_never_locks() {
     with_hidden_default(&[("pwdLockout", "FALSE"), ("pwdMaxFailure", "3")]).play("ignoring", |it| {
         it.init_says = &["no known policy locks accounts"];
         locks_once(it, "EarlyLockout");

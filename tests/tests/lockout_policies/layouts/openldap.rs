@@ -101,18 +101,18 @@ fn a_root_dn_without_an_entry_is_reported_and_causes_no_extra_searches() {
 }
 
 #[test]
-fn accounts_are_reported_as_safe_with_an_empty_second_database() {
+fn accounts_are_reported_as_safe_from_lockout_if_a_second_database_is_empty() {
     Site::with_second_database("* read").play("empty database", |_| {});
 }
 
 #[test]
-fn accounts_are_reported_as_safe_with_a_readable_second_database() {
+fn accounts_in_a_readable_second_database_are_reported_as_safe_from_lockout() {
     let site = Site::with_second_database("* read");
     site.play("readable database", |it| it.users = site.partners());
 }
 
 #[test]
-fn accounts_are_reported_as_safe_with_a_hidden_database_outside_of_the_base_dns() {
+fn accounts_are_reported_as_safe_from_lockout_if_a_hidden_database_is_outside_the_base_dns() {
     let site = Site::with_second_database("* none");
     site.play("excluded database", |it| {
         it.arguments.push(format!("--base-dn={SUFFIX}"));
@@ -174,7 +174,7 @@ fn with_remoteauth(backend: &Slapd) -> Site {
 }
 
 #[test]
-fn the_remoteauth_overlay_is_reported_as_safe_and_a_rejection_that_no_rule_matches_is_reported() {
+fn accounts_behind_remoteauth_are_reported_as_safe_from_lockout_until_a_rejection_is_not_recognized() {
     let backend = Slapd::start(&Settings::default());
     let site = with_remoteauth(&backend);
     let running = site.play("remoteauth", |it| it.expected = Expected::Reason("Safe"));

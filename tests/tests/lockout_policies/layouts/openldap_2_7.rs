@@ -53,7 +53,7 @@ fn is_blocked_after_guesses(running: &Running, dn: &str) -> bool {
 }
 
 #[test]
-fn a_default_policy_that_never_locks_exempts_no_account_from_the_proxys_configured_policy() {
+fn the_proxys_configured_lockout_policy_applies_if_the_directorys_default_policy_never_locks() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE"), ("pwdMaxFailure", "0")]);
     let exempt = site.slapd.add_user_with("exempt", "right", &[(REFERENCE, POLICY)]);

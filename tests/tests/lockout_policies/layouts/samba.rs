@@ -63,7 +63,7 @@ fn a_new_controller(samba: &Samba, layout: Layout<'_>) {
 }
 
 #[test]
-fn init_reports_the_true_protection_for_each_setup_from_the_default_password_age_to_a_hidden_policy() {
+fn init_correctly_reports_whether_accounts_are_protected_in_each_samba_setup() {
     let (samba, _turn) = with_threshold("3");
     let service_account = &samba.add_user("layout-reader", PASSWORD);
     let url = samba.ldaps().url();

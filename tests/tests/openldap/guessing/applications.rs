@@ -54,7 +54,7 @@ fn sixteen_pods_of_one_application_get_only_26_guesses_together_and_another_appl
 }
 
 #[test]
-fn three_typos_over_several_pods_leave_the_last_attempt_before_a_lockout_to_the_user() {
+fn a_user_can_still_log_in_after_three_typos_through_different_pods_of_one_named_application() {
     let site = Site::start(&Settings::default());
     let (configuration, [webmail]) = naming(site.soft_lockout(""), ["Webmail"]);
     let proxy = start(&configuration);
@@ -100,7 +100,7 @@ fn two_applications_at_one_address_are_told_apart() {
 }
 
 #[test]
-fn one_phone_through_16_pods_and_two_members_is_reported_in_one_row() {
+fn a_phone_that_connects_through_16_pods_and_two_cluster_members_is_reported_as_one_device() {
     let site = Site::start(&Settings::default());
     let dn = site.add_account("alice");
     let files = Scratch::new("members");
@@ -122,7 +122,7 @@ fn one_phone_through_16_pods_and_two_members_is_reported_in_one_row() {
 }
 
 #[test]
-fn without_a_named_application_one_phone_through_12_pods_is_one_device_and_one_row() {
+fn a_phone_that_connects_through_12_pods_of_an_unnamed_application_is_reported_as_one_device() {
     let site = Site::start(&Settings::default());
     let address = ports::free_address();
     let configuration = site
@@ -180,7 +180,7 @@ fn the_status_page_and_spray_reports_name_the_application_and_audit_events_keep_
 }
 
 #[test]
-fn many_listeners_give_no_more_guesses_than_many_addresses() {
+fn an_attacker_gets_no_more_guesses_by_using_many_listeners_than_by_using_many_addresses() {
     let site = Site::start(&Settings::default());
     let names: [String; 16] = std::array::from_fn(|number| format!("App{number}"));
     let (configuration, fronts) = naming(site.soft_lockout(""), names.each_ref().map(String::as_str));
@@ -197,7 +197,7 @@ fn many_listeners_give_no_more_guesses_than_many_addresses() {
 }
 
 #[test]
-fn a_reload_renames_the_application_of_open_connections_which_unblocks_it_for_a_few_guesses() {
+fn renaming_a_blocked_application_in_a_reload_gives_its_open_connections_a_few_more_guesses() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

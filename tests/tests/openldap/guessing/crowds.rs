@@ -25,7 +25,7 @@ fn site_with_hidden_account() -> (Site, Proxy, String) {
 }
 
 #[test]
-fn a_burst_of_300_binds_locks_an_account_hidden_from_the_proxy_before_the_correct_password_arrives() {
+fn a_burst_of_300_guesses_locks_an_unreadable_account_so_a_correct_last_guess_fails() {
     let (site, proxy, dn) = site_with_hidden_account();
     assert_eq!((right_password_after(299, &proxy, &dn), site.slapd.locked(&dn)), (49, true));
 }
@@ -64,7 +64,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_burst_of_300_binds_locks_the_account_in_its_password_backend_before_the_correct_one_arrives() {
+    fn a_burst_of_300_guesses_locks_the_account_in_its_sasl_backend_so_a_correct_last_guess_fails() {
         let (files, mut failures) = (Scratch::new("saslauthd"), 0);
         saslauthd::start(&files.join("mux"), move |password| {
             let is_accepted = failures < 5 && password == RIGHT.as_bytes();

@@ -52,7 +52,7 @@ fn a_reload_that_removes_the_guess_limit_unblocks_all_sources() {
 }
 
 #[test]
-fn a_flush_of_the_name_renews_the_guess_limit_once_and_a_flush_of_all_does_not() {
+fn flushing_a_name_resets_its_guess_count_but_flushing_all_names_does_not() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

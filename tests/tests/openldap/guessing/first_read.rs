@@ -103,7 +103,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn the_users_password_does_not_overtake_earlier_guesses() {
+    fn the_correct_password_in_the_middle_of_a_burst_of_300_guesses_does_not_log_in() {
         let site = Site::start(&Settings::default());
         let files = Scratch::new("moved-up");
         let link = link_to(&site, 20);

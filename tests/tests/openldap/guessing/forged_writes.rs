@@ -83,7 +83,7 @@ fn guess_and_write(slapd: &Slapd, front: &Endpoint, user: &str, guesses: usize, 
 }
 
 #[test]
-fn no_write_renews_the_guess_limit_or_ends_a_block() {
+fn an_attacker_cannot_reset_the_guess_count_or_get_unblocked_by_sending_ldap_writes() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();
@@ -114,7 +114,7 @@ fn after_an_unlock_a_source_stays_blocked_until_a_flush() {
 }
 
 #[test]
-fn only_a_flush_and_no_write_gives_an_account_that_the_proxy_cannot_read_another_attempt() {
+fn an_unreadable_account_gets_another_login_attempt_after_a_flush_but_not_after_an_ldap_write() {
     let site = site();
     let proxy = start(&site.soft_lockout(""));
     let front = proxy.endpoint();

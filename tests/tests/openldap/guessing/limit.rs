@@ -57,7 +57,7 @@ fn guesses_from_many_addresses_block_all_sources_but_do_not_lock_the_account() {
 }
 
 #[test]
-fn without_extra_guesses_all_sources_are_blocked_one_failure_after_the_threshold() {
+fn with_extra_guesses_set_to_zero_all_sources_are_blocked_one_guess_past_the_lockout_threshold() {
     let site = Site::start(&Settings::default());
     let proxy = start(&site.soft_lockout("extraGuesses: 0"));
     let front = proxy.endpoint();

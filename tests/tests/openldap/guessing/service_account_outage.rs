@@ -134,7 +134,7 @@ fn repeated_unlocks_and_a_phone_with_an_old_password_do_not_lock_the_account() {
 }
 
 #[test]
-fn a_burst_of_300_binds_during_the_outage_locks_the_account_before_the_correct_password_arrives() {
+fn during_a_service_account_outage_300_guesses_lock_the_account_so_a_correct_last_guess_fails() {
     let mut outage = Outage::prepare(Some(WRITTEN_POLICY));
     outage.begin();
     assert_eq!(outage.login(RIGHT), 0);

@@ -79,7 +79,7 @@ fn guesses_never_block_an_account_whose_own_policy_never_locks() {
 /// The account's password may be checked by a backend that locks, as with `{SASL}`, and the configured policy describes
 /// that backend.
 #[test]
-fn soft_lockout_limits_an_account_whose_own_policy_never_locks_by_the_configured_policy() {
+fn soft_lockout_applies_the_proxys_configured_policy_to_an_account_whose_own_policy_never_locks() {
     let (site, policy) = site_with_exemption(&Settings::default());
     let dn = site.add_account("service");
     exempt(&site, &dn, &policy);
@@ -110,7 +110,7 @@ fn giving_an_account_a_policy_that_never_locks_unblocks_its_sources() {
 /// A default policy that never locks does not exempt an individual account from soft lockout, so the proxy's configured
 /// policy applies.
 #[test]
-fn a_default_policy_that_never_locks_keeps_the_guess_limit_of_the_configured_policy() {
+fn the_proxys_configured_policy_limits_guesses_if_the_directorys_default_policy_never_locks() {
     let site = Site::start(&Settings::default());
     site.set_policy(&[("pwdLockout", "FALSE")]);
     let proxy = start(&site.soft_lockout("").section("lockoutPolicy", WRITTEN_POLICY));

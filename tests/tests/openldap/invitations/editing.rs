@@ -136,7 +136,7 @@ fn a_configuration_that_invite_cannot_edit_is_unchanged_and_the_printed_cluster_
 }
 
 #[test]
-fn hosts_with_ipv6_addresses_get_a_port_for_both_families() {
+fn invite_makes_the_cluster_listen_on_ipv4_and_ipv6_if_the_hosts_have_ipv6_addresses() {
     let first = with(BLOCK);
     let port = ports::free();
     let own = format!("[2001:db8::1]:{port}");

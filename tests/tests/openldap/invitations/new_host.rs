@@ -111,7 +111,7 @@ fn a_certificate_that_does_not_cover_the_new_host_is_reported() {
 }
 
 #[test]
-fn after_init_join_names_the_files_to_remove() {
+fn join_refuses_a_host_where_init_has_run_and_names_the_files_to_remove() {
     let first = Host::in_front_of(Slapd::shared(), "");
     let init = Init::default();
     init.succeed(&server(&Slapd::shared().ldaps()));

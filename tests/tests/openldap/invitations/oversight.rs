@@ -10,7 +10,7 @@ use super::{FAULT, FILE, Host, assert_in_order};
 const PROBLEM: &str = "bindproxy_cluster_member_problem";
 
 #[test]
-fn soft_lockout_missing_on_one_host_is_reported_and_no_host_reports_accounts_as_safe() {
+fn if_one_host_lacks_soft_lockout_that_is_reported_and_no_host_reports_accounts_as_safe_from_lockout() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let [a, b] = hosts(&slapd, "directory: {}\n");
@@ -47,7 +47,7 @@ fn a_host_whose_member_list_has_only_itself_does_not_wait_for_previously_seen_me
 }
 
 #[test]
-fn hosts_that_each_generated_a_different_new_key_are_reported() {
+fn hosts_that_each_generated_a_different_new_hashing_key_are_reported() {
     let [a, b] = hosts(Slapd::shared(), "");
     for host in [&a, &b] {
         host.folder.write("old.key", &host.files()["hash.key"]);
@@ -108,7 +108,7 @@ fn an_invitation_names_the_members_that_the_configuration_does_not_list() {
 }
 
 #[test]
-fn a_host_from_an_old_backup_is_reported_on_both_sides_until_it_is_updated() {
+fn a_host_restored_with_an_old_cluster_certificate_causes_a_warning_on_both_hosts_until_updated() {
     let slapd = Slapd::start(&Settings::default());
     slapd.add_user("alice", "right");
     let [a, b] = hosts(&slapd, "directory: {}\n");
@@ -207,7 +207,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn an_update_from_the_previous_release_shows_no_warning_and_the_bypass_command_names_old_members() {
+    fn a_rolling_upgrade_shows_no_warning_and_the_bypass_command_names_members_not_yet_upgraded() {
         let [a, b, c] = hosts(Slapd::shared(), "");
         let all = [&a, &b, &c];
         let release = releases::previous().binary();

@@ -78,7 +78,7 @@ fn a_host_keeps_its_own_certificate_name_addresses_and_comments() {
 }
 
 #[test]
-fn a_file_that_the_host_reads_from_another_folder_is_not_reported_as_updated() {
+fn updating_a_host_fails_if_it_would_change_a_file_outside_the_configuration_folder() {
     let (a, b, elsewhere) = (Host::in_front_of(Slapd::shared(), ""), Host::empty(), Scratch::new("elsewhere"));
     let token = elsewhere.write("token", "the-first-token-of-this-cluster");
     a.edit("admin: {", &format!("admin: {{tokenFile: {}, ", token.display()));

@@ -77,7 +77,7 @@ fn anonymous(front: &Endpoint) -> Vec<Connection> {
 }
 
 #[test]
-fn a_large_answer_of_photos_is_read_whole() {
+fn a_client_receives_all_of_a_large_search_result_with_photos() {
     photos_are_read_whole("", logged_in);
 }
 

@@ -99,7 +99,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn five_thousand_clients_of_one_account_do_not_disturb_two_pools() {
+    fn five_thousand_clients_of_one_account_do_not_disturb_the_connection_pools_of_other_applications() {
         let slapd = Slapd::start(&fixture::settings());
         let proxy = fixture::proxy(&slapd.endpoint(), "");
         let front = proxy.endpoint();

@@ -41,12 +41,12 @@ fn a_restart_is_told_to_all(sharing: &str) {
 }
 
 #[test]
-fn an_idle_pool_is_notified_when_the_directory_restarts() {
+fn an_applications_idle_connections_are_notified_when_the_directory_restarts() {
     a_restart_is_told_to_all("");
 }
 
 #[test]
-fn an_idle_pool_on_shared_connections_is_notified_when_the_directory_restarts() {
+fn idle_clients_on_shared_connections_are_notified_when_the_directory_restarts() {
     a_restart_is_told_to_all("mode: SameCredentials");
 }
 
@@ -54,7 +54,7 @@ fn an_idle_pool_on_shared_connections_is_notified_when_the_directory_restarts() 
 /// faster.
 #[test]
 #[ignore = "waits for 15 minutes: make test ARGS='--test openldap -- --ignored idle_for_15_minutes'"]
-fn a_pool_stays_logged_in_and_idle_for_15_minutes() {
+fn an_applications_pooled_connections_stay_logged_in_while_idle_for_15_minutes() {
     let answers = as_directly(&Settings::default(), "", |slapd, front| {
         let mut connections = pool_of(slapd, front, "application", 10);
         connections.extend(pool_of(slapd, front, "single", 1));

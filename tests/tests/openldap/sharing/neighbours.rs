@@ -28,7 +28,7 @@ fn a_persistent_search_works_alongside_100_clients_that_share_connections() {
 }
 
 #[test]
-fn the_last_shared_connection_of_an_accounts_sessions_is_not_dedicated_to_one_client() {
+fn a_client_cannot_take_the_last_connection_that_its_accounts_sessions_share_for_itself() {
     let slapd = Slapd::shared();
     let dn = slapd.add_user("shared-controls", "right");
     let proxy = eager_proxy(&slapd.endpoint(), 2);

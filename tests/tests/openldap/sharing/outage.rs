@@ -23,7 +23,7 @@ fn assert_disconnected(client: &mut Connection) {
 }
 
 #[test]
-fn a_lost_connection_closes_the_clients_that_wait_on_it_and_a_restart_all_clients() {
+fn a_lost_shared_connection_disconnects_only_its_waiting_clients_but_a_directory_restart_disconnects_all() {
     let mut slapd = Slapd::start(&Settings::default());
     let dn = slapd.add_user("mail", "right");
     let network = Forwarder::start(slapd.endpoint().socket_address());

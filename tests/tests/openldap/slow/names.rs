@@ -95,7 +95,7 @@ impl Site {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_login_works_where_the_c_library_finds_the_directory() {
+fn a_login_works_if_the_c_library_can_resolve_the_directorys_hostname() {
     let site = Site::start();
     let cases = [
         (FULL, "nameserver GOOD\nnameserver SERVFAIL\n", "", true),

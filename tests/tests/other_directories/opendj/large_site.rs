@@ -8,7 +8,7 @@ use super::site::{Site, run, says_safe};
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn the_printed_fix_lifts_the_limits_on_searches() {
+fn the_fix_that_check_prints_lifts_the_service_accounts_search_limits() {
     let server = OpenDj::with_accounts(20_000);
     let site = Site::new(&server, "reader");
     let dn = server.add_user("zoe", RIGHT, &[]);

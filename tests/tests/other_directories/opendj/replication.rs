@@ -47,7 +47,7 @@ fn failures_add_up_directly(servers: &[OpenDj; 2]) {
 
 #[test]
 #[ignore = "needs a server that `make directories` installs"]
-fn the_attempts_of_an_account_go_to_one_server_and_an_unlock_at_either_works() {
+fn all_guesses_for_an_account_go_to_one_of_two_replicas_and_an_unlock_at_either_works() {
     let servers = std::thread::scope(|scope| [(); 2].map(|()| scope.spawn(OpenDj::start)).map(|it| it.join().unwrap()));
     let site = Site::new(&servers[0], "reader");
     servers[0].replicate_with(&servers[1]);

@@ -7,7 +7,7 @@ use bindproxy_tests::stale_device::{login, try_login};
 use super::site::{RIGHT, Site, json, wait_for_log};
 
 #[test]
-fn a_name_that_is_not_a_full_dn_has_no_account() {
+fn explain_finds_no_account_for_a_bind_name_that_is_an_incomplete_dn() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     assert_eq!(ask(&proxy, "cn=admin").1["finding"], ask(&proxy, "cn=admin,dc=example,dc=test").1["finding"]);

@@ -34,7 +34,7 @@ fn start_unconfirmed(site: &Site) -> Proxy {
 }
 
 #[test]
-fn accounts_of_a_trusted_domain_are_not_confirmed_as_safe_and_an_old_password_costs_one_failure() {
+fn check_warns_that_a_trusted_domains_accounts_can_be_locked_but_an_old_password_costs_one_failure() {
     let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     let proxy = start_unconfirmed(&site);
@@ -59,7 +59,7 @@ fn accounts_of_a_trusted_domain_are_not_confirmed_as_safe_and_an_old_password_co
 }
 
 #[test]
-fn a_domain_trust_does_not_hide_the_risk_from_a_read_only_controller() {
+fn the_lockout_risk_at_a_read_only_controller_is_reported_even_if_the_domain_has_a_trust() {
     let site = Site::of_windows();
     site.domain.windows().has_trust = true;
     site.domain.windows().is_read_only = true;
@@ -71,7 +71,7 @@ fn a_domain_trust_does_not_hide_the_risk_from_a_read_only_controller() {
 }
 
 #[test]
-fn accounts_are_not_confirmed_as_safe_while_a_controller_is_down() {
+fn accounts_are_not_reported_as_safe_from_lockout_while_a_controller_is_down() {
     let site = Site::of_windows();
     for state in [State::Refused, State::Reset] {
         site.links[1].set(state);
@@ -83,7 +83,7 @@ fn accounts_are_not_confirmed_as_safe_while_a_controller_is_down() {
 }
 
 #[test]
-fn accounts_are_reported_at_risk_if_a_controller_accepts_binds_but_its_accounts_cannot_be_read() {
+fn a_lockout_risk_is_reported_if_a_controller_accepts_binds_but_its_accounts_cannot_be_read() {
     let site = Site::of_windows();
     site.domain.windows().broken_base = Some(DOMAIN.to_owned());
     with_written_policy(&site, 5).start().wait_for_gauge(AT_RISK, &[], 1.0);

@@ -62,7 +62,7 @@ fn throttling_follows_the_failure_count_of_the_preferred_controller_not_of_the_p
 }
 
 #[test]
-fn with_the_pdc_emulator_down_explain_asks_each_accounts_standby_and_says_what_it_cannot_see() {
+fn with_the_pdc_emulator_down_explain_reads_a_standby_and_warns_that_it_may_miss_failures() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_guide(), "");
     let accounts =
@@ -80,7 +80,7 @@ fn with_the_pdc_emulator_down_explain_asks_each_accounts_standby_and_says_what_i
 }
 
 #[test]
-fn a_former_password_signs_in_to_the_status_page_until_the_account_is_disabled() {
+fn a_former_password_that_windows_still_accepts_opens_the_status_page_until_the_account_is_disabled() {
     let site = Site::of_windows();
     let (dn, address) = (site.samba.add_user("leaver", "former"), ports::free_address());
     let page = format!("address: '{address}', login: {{viewers: '(sAMAccountName=leaver)'}}");

@@ -69,7 +69,7 @@ fn with_the_configuration_from_the_active_directory_guide_no_account_is_locked()
 }
 
 #[test]
-fn the_example_locks_no_account_and_follows_the_pdc_emulator_role() {
+fn the_example_configuration_locks_no_account_even_after_the_pdc_emulator_role_moves() {
     let site = Site::of_windows();
     let proxy = site.start(site.by_example(""), "");
     assert_eq!(locked_by_story(&site, &proxy, "example"), 0);

@@ -31,7 +31,7 @@ fn guesses_do_not_lock_an_account_of_free_ipa() {
 }
 
 #[test]
-fn a_typo_at_a_threshold_of_three_costs_at_most_a_second_attempt() {
+fn after_a_typo_at_a_lockout_threshold_of_three_the_correct_password_works_within_two_tries() {
     let fixture = fixture(Kind::OpenLdap, "typing-three", Setup::under(Policy::for_good(3)));
     assert_eq!(fixture.login(USER, "typing-error"), 49);
     assert_eq!(fixture.try_twice(USER, FIRST_PASSWORD), 0);

@@ -46,7 +46,7 @@ fn warnings(proxies: &Proxies, member: usize) -> usize {
 }
 
 #[test]
-fn the_requests_of_a_browser_are_sent_together_and_raise_no_alert() {
+fn a_browsers_burst_of_logins_for_one_account_is_forwarded_concurrently_without_an_alert() {
     let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, "browsing", 100);
     let proxies = start(slapd, "browsing", 5, 1, &front);
@@ -77,7 +77,7 @@ impl Script for ChangeAfterLogin {
 }
 
 #[test]
-fn concurrent_logins_that_coincide_with_a_password_change_are_reported() {
+fn a_burst_of_logins_that_fails_because_of_a_password_change_is_reported_as_a_lockout_risk() {
     let slapd = openldap::shared();
     let script = Arc::new(ChangeAfterLogin { slapd, is_armed: AtomicBool::new(false) });
     let (front, dn) = (Front::before(slapd.endpoint(), script.clone()), Slapd::dn("unlucky"));
@@ -91,7 +91,7 @@ fn concurrent_logins_that_coincide_with_a_password_change_are_reported() {
 }
 
 #[test]
-fn logins_of_an_applications_busy_account_are_not_queued_and_the_account_is_reported() {
+fn many_concurrent_logins_of_one_account_are_not_queued_but_are_reported_as_a_lockout_risk() {
     let slapd = &openldap::start(Settings::default());
     let (front, logins) = SlowLogins::before(slapd, "serving", 40);
     let (proxies, dn) = (start(slapd, "serving", 5, 3, &front), Slapd::dn("serving"));
@@ -117,7 +117,7 @@ fn concurrent_logins_of_the_root_dn_are_not_queued() {
 
 /// Three members may have three logins in flight, and a threshold of 3 locks the account if they all fail.
 #[test]
-fn with_too_many_members_for_the_threshold_accounts_are_safe_only_while_none_has_many_logins_at_once() {
+fn with_as_many_members_as_the_lockout_threshold_a_lockout_risk_is_reported_only_under_concurrent_logins() {
     let slapd = &openldap::start(Settings::default());
     let (front, _) = SlowLogins::before(slapd, "crowded", 20);
     let (proxies, dn) = (start(slapd, "crowded", 3, 3, &front), Slapd::dn("crowded"));

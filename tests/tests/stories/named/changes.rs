@@ -143,7 +143,7 @@ impl Script for Leaver {
 }
 
 #[test]
-fn an_account_deleted_during_policy_discovery_does_not_seem_to_hide_its_failure_count() {
+fn an_account_deleted_during_policy_discovery_causes_no_warning_about_hidden_failure_counts() {
     let slapd = &openldap::start(Settings::default());
     let setup = Setup::under(Policy::for_good(5));
     slapd.set_default(&mut slapd.admin(), setup.policy);
@@ -172,7 +172,7 @@ fn a_phone_with_the_name_from_before_a_rename_does_not_keep_the_user_out() {
 /// If it cannot read the policy, the proxy cannot tell an edit of the entry from a password reset. After a reset, the
 /// password of the last login would lock the account.
 #[test]
-fn explain_says_when_an_edit_or_a_reset_throttles_even_the_password_of_the_last_login() {
+fn explain_says_that_even_the_last_working_password_is_throttled_after_an_entry_edit_or_password_reset() {
     let setup = Setup { rights: Rights::NoPolicy, ..Setup::under(Policy::for_good(2)) };
     for attribute in ["sn", "userPassword"] {
         let fixture = fixture(Kind::DirectoryServer389, &format!("other-{attribute}"), setup.clone());

@@ -81,7 +81,7 @@ fn an_unlock_is_seen_whatever_the_clock_of_slapd_says() {
 }
 
 #[test]
-fn an_attempt_is_reported_as_unprotected_until_the_servers_clock_offset_has_been_measured() {
+fn a_bind_that_could_lock_the_account_is_reported_as_unprotected_while_the_clock_offset_is_unknown() {
     with_clock(-300, 1, |fixture| {
         (0..4).for_each(|_| assert_eq!(login(&fixture.directory.servers()[0], fixture.dn(), "elsewhere"), 49));
         assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);

@@ -83,7 +83,7 @@ fn the_user_does_not_wait_behind_all_guesses_of_another_source() {
 }
 
 #[test]
-fn the_password_that_last_worked_does_not_overtake_the_guesses_from_the_same_source() {
+fn the_last_working_password_must_wait_behind_queued_guesses_from_the_same_source() {
     let (code, _) = login_behind_guesses("overtaken", true, ATTACKER);
     assert_eq!(code, 49);
 }

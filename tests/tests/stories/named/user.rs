@@ -35,7 +35,7 @@ impl Fixture<'_> {
 }
 
 #[test]
-fn failures_that_bypassed_the_proxy_cost_a_second_attempt_if_it_does_not_know_the_users_password() {
+fn after_failures_that_bypassed_the_proxy_a_correct_password_that_it_has_not_seen_may_need_two_tries() {
     for kind in [Kind::OpenLdap, Kind::Samba] {
         let fixture = fixture(kind, "mapped-drive", Setup::under(Policy::for_good(5)));
         fixture.fail_elsewhere(3);
@@ -58,7 +58,7 @@ fn after_a_restart_an_attacker_does_not_get_the_attempt_that_soft_lockout_reserv
 }
 
 #[test]
-fn after_a_password_change_the_phones_old_password_and_one_typo_cost_the_user_no_second_attempt() {
+fn a_new_password_works_at_the_first_try_after_a_phones_old_password_and_one_typo() {
     let fixture = fixture(Kind::OpenLdap, "phone-and-typo", Setup::under(Policy::for_good(5)));
     assert_eq!(fixture.login(USER, FIRST_PASSWORD), 0);
     fixture.set_later("changed");

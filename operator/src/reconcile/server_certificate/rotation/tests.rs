@@ -97,7 +97,7 @@ fn a_new_ca_is_served_only_on_request_and_the_old_ca_is_kept_while_a_pod_uses_it
 }
 
 #[test]
-fn a_ca_stays_published_while_a_missing_pod_may_be_recreated_with_it() {
+fn an_old_ca_stays_in_the_trust_bundle_while_a_missing_pod_may_be_recreated_with_that_ca() {
     let mut site = Site::running();
     (site.renew, site.serve, site.pods, site.is_pod_missing) = (Some("1"), Some("b"), vec!["b"], true);
     site.expect("ab", "b", None);

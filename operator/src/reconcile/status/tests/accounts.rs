@@ -72,7 +72,7 @@ fn the_worst_pod_report_determines_each_account_condition_and_the_message_names_
 }
 
 #[test]
-fn other_domains_or_a_down_server_make_lockout_safe_unknown_unless_there_is_a_known_risk() {
+fn the_lockout_safe_condition_is_unknown_with_other_domains_or_a_down_server_unless_a_risk_is_known() {
     let unprotected = |gap| Safety::Unprotected { gap };
     let report = |upstream, lockout| reports(upstream, Some(AccessReason::Readable), None, lockout);
     for (lockout, expected) in [
@@ -117,7 +117,7 @@ fn condition_messages_name_the_credentials_secret_instead_of_configuration_file_
 }
 
 #[test]
-fn account_state_readable_and_lockout_safe_are_unknown_until_a_pod_reports_on_accounts() {
+fn the_account_state_and_lockout_conditions_are_unknown_until_a_pod_reports_on_accounts() {
     let silent = reading_accounts().with_pod(0, silent).with_pod(1, silent).with_pod(2, silent);
     check("silent", &silent, "AccountStateReadable=Unknown/NotAnswered LockoutSafe=Unknown/NotAnswered");
     check("none", &Case::new(), "AccountStateReadable=Unknown/NoPods LockoutSafe=Unknown/NoPods");

@@ -74,7 +74,7 @@ fn the_conditions_distinguish_healthy_new_rejected_paused_and_scaled_down_bind_p
 }
 
 #[test]
-fn available_tolerates_one_unready_pod_and_names_the_cause() {
+fn the_available_condition_tolerates_one_unready_pod_and_names_the_cause() {
     check(
         "just made",
         &Case::healthy().with_pod(0, just_created).with_pod(1, just_created).with_pod(2, just_created),
@@ -305,7 +305,7 @@ fn the_upstreams_healthy_reason_is_the_common_cause_of_failures_or_else_degraded
 }
 
 #[test]
-fn peers_connected_distinguishes_a_partition_from_pods_that_are_still_joining() {
+fn the_peers_connected_condition_distinguishes_a_partition_from_pods_that_are_still_joining() {
     let with_member_state = |case: Case, pod: usize, other: usize, state: MemberState| {
         case.with_pod(pod, |one| {
             edit_answer(one, |answer| {

@@ -13,7 +13,7 @@ fn everywhere(case: Case, change: fn(&mut PodObservation)) -> Case {
 }
 
 #[test]
-fn ready_waits_until_one_pod_has_reached_one_server() {
+fn the_ready_condition_waits_until_one_pod_has_reached_one_directory_server() {
     let pending = everywhere(Case::healthy(), |pod| {
         edit_answer(pod, |answer| answer.upstreams.iter_mut().for_each(|upstream| upstream.pending = true));
     });
@@ -35,7 +35,7 @@ fn a_later_directory_outage_does_not_affect_ready_even_after_new_pods_or_an_upgr
 }
 
 #[test]
-fn before_any_sidecar_runs_ready_waits_for_the_operators_pod_to_reach_the_directory_if_it_can() {
+fn before_any_sidecar_runs_the_ready_condition_depends_on_the_operators_pod_reaching_the_directory() {
     let with = |change: fn(&mut PodObservation), sidecars| {
         everywhere(with_sidecars(sidecars, |_| ()), untrusted)
             .with(|case| case.observation.member = Some(member(change)))

@@ -25,7 +25,7 @@ fn isolated(max_failures: u32, change: fn(&mut PodObservation)) -> Case {
 }
 
 #[test]
-fn each_isolated_group_of_pods_counts_toward_the_lockout_threshold() {
+fn the_lockout_safe_condition_counts_one_failed_bind_for_each_isolated_group_of_pods() {
     check("three of three", &isolated(3, |_| ()), "LockoutSafe=False/Isolated");
     let below = isolated(4, |_| ());
     check("three of four", &below, "LockoutSafe=True/Safe");
@@ -46,7 +46,7 @@ fn new_pods_count_as_isolated_only_if_their_cluster_certificate_has_expired() {
 }
 
 #[test]
-fn with_sidecars_lockout_safe_requires_the_operators_member_pod_but_ready_does_not() {
+fn in_sidecar_mode_the_lockout_safe_condition_needs_the_operators_pod_but_the_ready_condition_does_not() {
     let with = |member| with_threshold(with_sidecars(2, |_| ()), 5).with(|case| case.observation.member = Some(member));
     check("running", &with(member(|_| ())), "Ready=True/Ready LockoutSafe=True/Safe");
     check("starting", &with(member(just_created)), "Ready=True/Ready LockoutSafe=Unknown/Pending");

@@ -134,7 +134,7 @@ fn the_status_advises_deleting_a_failed_pod_that_is_not_replaced_after_a_fix() {
 }
 
 #[test]
-fn an_unresponsive_pod_does_not_change_an_upstreams_status_unless_others_contradict_it() {
+fn an_unresponsive_pod_keeps_its_last_report_on_an_upstream_unless_other_pods_contradict_the_report() {
     let dc2 = |pod: &mut PodObservation| {
         edit_answer(pod, |answer| {
             answer.upstreams[1] = down("dc2", UpstreamReason::DNSFailed, "dc2.example has no address")

@@ -43,7 +43,7 @@ fn a_new_pod_stalls_the_rollout_once_its_health_checks_have_failed_and_keep_it_u
 }
 
 #[test]
-fn ready_quotes_the_reason_why_a_pod_rejects_the_configuration() {
+fn the_ready_condition_quotes_the_reason_why_a_pod_rejects_the_configuration() {
     for existing in [0, 2] {
         let case = Case::healthy().with(|case| {
             case.observation.pods.truncate(existing);

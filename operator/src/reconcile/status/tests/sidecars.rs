@@ -75,7 +75,7 @@ fn sidecars_that_never_answer_are_not_reported_as_configured() {
 }
 
 #[test]
-fn a_rejected_spec_keeps_the_published_sidecar() {
+fn a_rejected_spec_does_not_change_the_sidecar_definition_in_the_status() {
     let refused = with_sidecars(1, |_| ()).reconciled().refused(RefusalReason::InvalidSpec);
     assert_eq!(refused.status().sidecar, refused.previous.sidecar);
 }

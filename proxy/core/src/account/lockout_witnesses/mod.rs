@@ -171,7 +171,7 @@ impl EarlyLockouts {
         for witness in witnesses {
             let lockout = &witness.lockout;
             // An administrator, a user, or another replica can set a lock while a bind fails. So one account only raises
-            // a suspicion, which never keeps a user out.
+            // a suspicion, which costs a user no more than entering the password again.
             if self.is_repeated(lockout) {
                 directory.policies.lower(lockout.policy_dn.as_deref(), lockout.policy);
             } else if lockout.policy.max_failures >= LOWEST_SUSPECTED_THRESHOLD {

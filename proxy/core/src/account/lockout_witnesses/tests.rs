@@ -52,7 +52,7 @@ fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory)
 }
 
 #[test]
-fn the_threshold_is_lowered_only_if_a_forwarded_bind_alone_caused_the_lockout() {
+fn the_assumed_lockout_threshold_is_lowered_only_if_a_forwarded_bind_alone_caused_an_early_lockout() {
     let lax = directory("TRUE", "9", CHANGED);
     let [exact, ignoring] = ["TRUE", "FALSE"].map(|locks| directory(locks, "3", CHANGED));
     for (why, directory, before, state, expected) in [
@@ -94,7 +94,7 @@ fn an_assumed_threshold_is_lowered_to_two_only_after_two_early_lockouts_and_neve
 }
 
 #[test]
-fn the_early_lockouts_of_one_account_raise_a_suspicion_and_a_second_account_lowers_the_threshold() {
+fn the_assumed_threshold_is_lowered_only_after_a_second_account_is_locked_earlier_than_expected() {
     let lax = directory("TRUE", "9", CHANGED);
     let thresholds = |lockouts: &mut EarlyLockouts| {
         let mut directory = lax.clone();
@@ -124,7 +124,7 @@ fn an_early_lockout_lowers_the_threshold_at_all_servers_until_a_readable_policy_
 }
 
 #[test]
-fn a_lock_that_slapd_may_ignore_lowers_the_threshold_only_once_slapd_stops_counting_failures() {
+fn a_lockout_that_slapd_may_not_enforce_lowers_the_assumed_threshold_only_if_failures_stop_rising() {
     let ignoring = directory("FALSE", "3", CHANGED);
     let after = locked(&ignoring, &SLOW);
     let late = DirectoryTime::from_generalized("20261217190003Z");

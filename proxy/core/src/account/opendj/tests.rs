@@ -83,7 +83,7 @@ fn account_state_is_the_same_whether_the_default_policy_is_configured_or_read_fr
 }
 
 #[test]
-fn an_account_that_names_no_policy_is_unreadable() {
+fn an_account_without_a_visible_pwd_policy_subentry_attribute_counts_as_unreadable() {
     let state = read::state(&entry("uid=hidden"), &with_config_read(), minutes_later(0));
     assert_eq!(state, Err(Unreadable::Hidden("pwdPolicySubentry")));
 }
@@ -99,7 +99,7 @@ fn the_configured_policy_does_not_substitute_for_a_hidden_non_default_policy() {
 }
 
 #[test]
-fn a_subentry_inherits_from_the_default_policy_if_that_is_known() {
+fn a_password_policy_subentry_inherits_from_the_default_policy_if_the_default_is_known() {
     let subentry = entry("cn=subentry");
     assert_eq!(read::policy(&subentry, &with_written(None)), None);
     for mut directory in [with_written(Some(lockout(5, Some(60)))), with_config_read()] {

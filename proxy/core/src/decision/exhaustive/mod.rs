@@ -250,7 +250,7 @@ fn promises_hold_for_parallel_binds_at_two_members() {
 
 #[test]
 #[ignore = "takes seconds: make test-slow"]
-fn promises_hold_for_parallel_binds_of_an_account_without_a_record() {
+fn promises_hold_for_parallel_binds_of_an_account_without_a_record_of_earlier_binds() {
     check("first binds", |world| {
         let guesses = (2..=times(3, 4)).map(|source| (Guess { source: source as u8 }, 1));
         let actions = guesses.chain([(User { name: 1, source: 1 }, 1)]).collect();

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_time_is_that_of_the_fastest_fifth_of_the_last_logins() {
+    fn the_usual_login_duration_is_the_20th_percentile_of_the_latest_logins() {
         assert_eq!(usual_of([]), None);
         assert_eq!(usual_of([40]), Some(40));
         assert_eq!(usual_of([7, 900, 3, 8, 5]), Some(3));
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_is_busy_after_ten_seconds_in_a_row_with_several_logins() {
+    fn an_account_counts_as_busy_after_ten_consecutive_seconds_with_several_logins_each() {
         let rate = |logins: &[u64], second: u64| counter_after(logins).rate(ProcessTick(second * 1_000));
         assert_eq!([109, 110, 111].map(|at| rate(&[3; 10], at)), [LoginRate::Quiet, LoginRate::Busy, LoginRate::Quiet]);
         assert_eq!([109, 110].map(|at| rate(&[3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 1], at)), [LoginRate::Busy; 2]);
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_login_count_lapses_after_a_whole_second_without_a_login() {
+    fn the_login_rate_counter_expires_after_a_whole_second_without_a_login() {
         let has_lapsed = [100_500, 101_999, 102_000].map(|now| counter_after(&[1]).has_lapsed(ProcessTick(now)));
         assert_eq!(has_lapsed, [false, false, true]);
     }

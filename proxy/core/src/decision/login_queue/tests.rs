@@ -71,7 +71,7 @@ fn a_bind_that_has_stopped_waiting_gets_no_login_slot() {
 }
 
 #[test]
-fn a_success_releases_all_waiting_binds_if_the_last_would_wait_more_than_150_ms() {
+fn a_successful_login_releases_all_queued_binds_at_once_if_the_last_would_wait_more_than_150_ms() {
     for (count, waiting, usual, sent) in
         [(3, 17, 100, 17), (3, 3, 100, 0), (3, 4, 100, 4), (1, 3, 50, 0), (1, 3, 51, 3), (3, 47, 3, 0), (3, 1, 400, 1)]
     {
@@ -95,7 +95,7 @@ fn logins_released_beyond_the_concurrency_limit_occupy_login_slots_until_they_en
 }
 
 #[test]
-fn a_success_lets_logins_exceed_the_concurrency_limit_only_for_50_ms() {
+fn queued_logins_may_exceed_the_concurrency_limit_only_within_50_ms_of_a_successful_login() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     assert_eq!([51, 50].map(|later| burst(&mut queue, ProcessTick(NOW.0 + later))), [0, 17]);
@@ -111,7 +111,7 @@ fn neither_a_directory_pause_nor_logins_released_together_change_the_usual_login
 }
 
 #[test]
-fn after_a_rejection_only_the_success_of_a_later_login_can_release_all_waiting_logins() {
+fn after_a_rejection_queued_logins_are_released_at_once_only_if_a_login_sent_later_succeeds() {
     let mut queue = full_queue(3, 17);
     queue.note_success(success_after(100));
     queue.note_refusal(ProcessTick(NOW.0 - 100));

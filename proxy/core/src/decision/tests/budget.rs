@@ -15,7 +15,7 @@ fn device(site: &mut Site, password: &str, times: u32) {
 }
 
 #[test]
-fn guesses_from_one_source_never_use_the_failure_budgets_last_attempt_at_any_threshold() {
+fn guesses_from_one_source_never_use_the_last_failure_that_soft_lockout_allows_at_any_threshold() {
     let thresholds = [1, 2, 3, 4, 5, 10];
     let sent =
         thresholds.map(|threshold| Site { counts: threshold > 1, ..Site::soft(OpenLdap, threshold) }.guesses(ATTACKER));
@@ -24,7 +24,7 @@ fn guesses_from_one_source_never_use_the_failure_budgets_last_attempt_at_any_thr
 }
 
 #[test]
-fn the_failure_budgets_last_attempt_goes_to_a_source_that_is_not_guessing_or_a_repeated_password() {
+fn the_last_attempt_that_soft_lockout_allows_goes_to_a_non_guessing_source_or_a_repeated_password() {
     for threshold in [3, 5] {
         let mut site = Site::soft(OpenLdap, threshold);
         site.guesses(ATTACKER);
@@ -59,7 +59,7 @@ fn a_source_counts_as_guessing_until_a_success_and_while_its_guesses_are_throttl
 }
 
 #[test]
-fn a_flush_grants_the_user_one_attempt_that_cannot_lock_the_account() {
+fn a_cache_flush_grants_the_user_one_attempt_that_cannot_lock_the_account() {
     let mut site = Site::soft(OpenLdap, 6);
     site.guesses(ATTACKER);
     assert!(site.sends(USER, "one"));
@@ -140,7 +140,7 @@ fn throttling_ends_when_a_lockout_would_have_ended() {
 }
 
 #[test]
-fn with_permanent_lockouts_waiting_lets_a_guessing_source_take_the_last_attempt_but_no_more() {
+fn if_lockouts_are_permanent_a_guessing_source_gets_only_one_more_attempt_however_long_it_waits() {
     let mut site = Site::soft(OpenLdap, 5);
     site.set_policy(|policy| policy.lockout = None);
     site.guesses(ATTACKER);
@@ -158,7 +158,7 @@ fn a_short_lockout_duration_shortens_how_long_a_source_counts_as_guessing() {
 }
 
 #[test]
-fn the_throttling_period_starts_at_the_last_failure_with_a_known_time_or_else_when_throttling_began() {
+fn the_throttling_period_starts_at_the_last_failure_or_when_throttling_began_if_that_time_is_unknown() {
     for (is_ours, is_dated, left) in [(true, false, 100.0), (false, true, 100.0), (false, false, 600.0)] {
         let mut site = Site::soft(DirectoryServer389, 5);
         assert!(!is_ours || site.sends(ATTACKER, "one"));
@@ -197,7 +197,7 @@ fn passwords_are_not_throttled_during_a_lockout_or_for_one_failure_after_it() {
 }
 
 #[test]
-fn with_an_unreadable_failure_count_only_a_flush_after_the_last_failure_allows_a_bind_that_may_lock() {
+fn if_the_failure_count_is_unreadable_a_bind_that_may_lock_the_account_needs_a_new_cache_flush() {
     let mut site = Site::soft(OpenLdap, 2);
     site.state.failures = None;
     site.sends(USER, "right");
@@ -210,7 +210,7 @@ fn with_an_unreadable_failure_count_only_a_flush_after_the_last_failure_allows_a
 }
 
 #[test]
-fn a_password_sent_as_often_as_the_lockout_threshold_is_treated_as_stale_after_a_password_change() {
+fn a_password_already_tried_as_often_as_the_lockout_threshold_is_throttled_after_a_password_change() {
     // If no failures bypassed the proxy, the password fails and is then rejected from the cache; with three such
     // failures, it is throttled.
     for (elsewhere, times, is_sent) in [(0, 4, true), (0, 5, false), (3, 4, true), (3, 5, false)] {
@@ -224,7 +224,7 @@ fn a_password_sent_as_often_as_the_lockout_threshold_is_treated_as_stale_after_a
 }
 
 #[test]
-fn a_failed_password_sent_as_often_as_the_threshold_is_stale_after_a_flush() {
+fn a_failed_password_tried_as_often_as_the_lockout_threshold_is_throttled_after_a_cache_flush() {
     for (pause, times, is_sent) in [(0.0, 4, true), (0.0, 5, false), (3.0, 4, true), (3.0, 5, false)] {
         let mut site = Site::soft(OpenLdap, 5);
         (0..times).for_each(|_| (device(&mut site, "tried", 1), site.wait(pause)).1);
@@ -248,7 +248,7 @@ fn stale_passwords_leave_an_attempt_for_an_unknown_password_from_the_same_source
 }
 
 #[test]
-fn the_former_password_is_stale_unless_it_may_still_be_correct() {
+fn the_password_from_before_a_change_is_throttled_as_outdated_unless_it_may_still_be_correct() {
     let entry = |site: &mut Site| site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
     for (is_any_write, logs_in, failures, is_sent) in [
         (false, false, 2, true),
@@ -338,7 +338,7 @@ fn the_failure_of_a_stale_password_does_not_mark_its_source_as_guessing() {
 }
 
 #[test]
-fn a_throttled_password_that_later_failed_is_stale_once_its_failure_expires() {
+fn a_password_that_failed_after_being_throttled_counts_as_outdated_once_its_cached_failure_expires() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(4);
     assert!(!site.sends(USER, "old"));
@@ -361,7 +361,7 @@ fn a_password_change_noticed_only_because_the_known_good_password_fails_grants_a
 }
 
 #[test]
-fn after_a_password_is_set_through_the_proxy_the_old_one_is_not_known_good_though_no_read_shows_it() {
+fn setting_a_password_through_the_proxy_ends_the_old_ones_known_good_status_without_an_account_read() {
     for (is_set, failures, is_sent) in [(true, 3, true), (true, 4, false), (false, 4, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.sends(USER, "right");
@@ -391,7 +391,7 @@ fn a_known_good_password_superseded_by_another_is_not_sent_if_it_could_lock_the_
 }
 
 #[test]
-fn a_name_without_an_account_gets_an_extra_attempt_from_a_flush_but_not_from_other_cache_clearing() {
+fn a_bind_name_without_an_account_gets_an_extra_attempt_only_from_an_explicit_cache_flush() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     site.sends(USER, "right");
     site.wait(1.0);
@@ -408,7 +408,7 @@ fn a_name_without_an_account_gets_an_extra_attempt_from_a_flush_but_not_from_oth
 }
 
 #[test]
-fn an_entry_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_restarted() {
+fn a_failed_password_is_retried_after_a_write_to_the_account_only_if_the_failure_count_restarted() {
     for (began_after, is_sent) in [(0, false), (1, true)] {
         let mut site = Site::soft(DirectoryServer389, 3);
         site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
@@ -422,7 +422,7 @@ fn an_entry_write_makes_a_known_bad_password_unknown_only_if_the_failure_count_r
 }
 
 #[test]
-fn explain_predicts_when_an_entry_write_causes_the_last_accepted_password_to_be_throttled() {
+fn the_explain_command_predicts_when_a_write_to_the_account_gets_its_last_good_password_throttled() {
     for (threshold, guesses, is_written, is_held) in
         [(2, 1, true, true), (2, 1, false, false), (3, 1, true, false), (1, 0, true, false)]
     {

@@ -42,7 +42,7 @@ fn logins_beyond_the_concurrency_limit_are_reported_once_and_only_if_they_fail_o
 }
 
 #[test]
-fn a_busy_account_is_reported_if_its_threshold_is_too_low_for_one_login_per_member() {
+fn a_busy_account_is_reported_if_its_lockout_threshold_is_too_low_for_one_parallel_login_per_member() {
     for (threshold, members, rate, is_reported) in
         [(3, 3, Busy, true), (4, 3, Busy, true), (5, 3, Busy, false), (3, 1, Busy, false), (3, 3, Quiet, false)]
     {
@@ -82,7 +82,7 @@ fn a_login_may_no_longer_exceed_the_concurrency_limit_once_a_read_shows_a_passwo
 }
 
 #[test]
-fn with_soft_lockout_each_login_names_the_login_queue_to_notify_of_its_success() {
+fn with_soft_lockout_a_login_records_its_accounts_queue_so_that_the_queue_learns_of_its_success() {
     let mut site = after_login(5, 1);
     let account = Some(RecordKey::Account(site.state.account));
     assert_eq!(site.last.login_queue_key, account, "the first one has no slot");

@@ -31,7 +31,7 @@ fn modifying_the_entry_clears_the_failure_of_a_disabled_account_under_any_name()
 }
 
 #[test]
-fn retries_caused_by_repeated_edits_of_the_entry_leave_the_reserved_attempts_before_a_lockout_unused() {
+fn retrying_a_failed_password_after_each_edit_of_the_entry_stops_well_below_the_lockout_threshold() {
     for site in [Site::reading, Site::soft] {
         let mut site = site(OpenLdap, 5);
         assert!(site.sends(1, "old"));
@@ -67,7 +67,7 @@ fn a_password_that_never_succeeded_gets_one_retry_after_its_ttl() {
 }
 
 #[test]
-fn a_failed_password_is_not_retried_near_the_threshold_after_a_login_or_in_active_directory() {
+fn a_failed_password_gets_no_retry_if_a_lockout_is_near_or_the_user_logged_in_or_in_active_directory() {
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| site.fail_elsewhere(2)), [false; 4]);
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| assert!(site.sends(1, "right"))), [false; 4]);
     assert_eq!(retries(Site::reading(ActiveDirectory, 5), |_| {}), [false; 4]);

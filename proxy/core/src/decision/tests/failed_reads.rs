@@ -59,13 +59,13 @@ fn a_burst_of_guesses_is_queued_once_the_account_can_be_read_again() {
 }
 
 #[test]
-fn a_burst_of_guesses_is_forwarded_while_reads_still_fail() {
+fn a_burst_of_guesses_is_forwarded_while_account_reads_still_fail() {
     let guesses = crowd_after_reads(&mut after_unread_login());
     assert_eq!(guesses.iter().filter(|guess| is_sent(guess)).count(), 8);
 }
 
 #[test]
-fn a_failed_read_after_a_restart_does_not_mark_the_account_as_never_locking() {
+fn a_failed_account_read_after_a_restart_does_not_mark_the_account_as_exempt_from_lockout() {
     for failure in [Found::Late, Found::Unreadable] {
         let site = &mut Site::with_good_password(OpenLdap);
         site.guess(1);
@@ -78,7 +78,7 @@ fn a_failed_read_after_a_restart_does_not_mark_the_account_as_never_locking() {
 }
 
 #[test]
-fn the_known_good_password_keeps_its_position_in_a_burst_of_guesses() {
+fn the_known_good_password_keeps_its_position_in_the_queue_during_a_burst_of_guesses() {
     for prepare in [after_unread_login, after_login_with_cache_alone] {
         for place in [0, 1, 2, 39] {
             let site = &mut Site { found: None, ..prepare() };
@@ -91,7 +91,7 @@ fn the_known_good_password_keeps_its_position_in_a_burst_of_guesses() {
 }
 
 #[test]
-fn a_bind_arriving_just_after_the_read_queues_behind_the_binds_that_waited_for_it() {
+fn a_bind_arriving_just_after_an_account_read_queues_behind_the_binds_that_waited_for_the_read() {
     let site = &mut after_login_with_cache_alone();
     let mut guesses = crowd(site, 3);
     guesses[0].tell(site, StepResult::Read(Some(site.read())));
@@ -99,7 +99,7 @@ fn a_bind_arriving_just_after_the_read_queues_behind_the_binds_that_waited_for_i
 }
 
 #[test]
-fn after_a_read_timeout_guesses_that_overflow_the_queue_are_reported_and_sent_before_the_good_password() {
+fn after_an_account_read_times_out_guesses_that_overflow_the_queue_are_forwarded_and_reported() {
     for prepare in [after_unread_login, after_login_with_cache_alone] {
         let site = &mut Site { found: Some(Found::Late), ..prepare() };
         let mut binds = crowd(site, 40);
@@ -114,7 +114,7 @@ fn after_a_read_timeout_guesses_that_overflow_the_queue_are_reported_and_sent_be
 }
 
 #[test]
-fn waiting_binds_read_in_parallel_if_the_first_read_reaches_no_server() {
+fn waiting_binds_each_read_the_account_in_parallel_if_the_first_read_reaches_no_server() {
     let site = &mut after_login_with_cache_alone();
     let mut guesses = crowd(site, 5);
     end_first_read(site, &mut guesses, None);
@@ -122,14 +122,14 @@ fn waiting_binds_read_in_parallel_if_the_first_read_reaches_no_server() {
 }
 
 #[test]
-fn binds_for_a_name_without_a_login_each_do_their_own_read_with_the_full_timeout() {
+fn binds_for_a_name_that_never_logged_in_each_read_the_account_with_the_full_timeout() {
     let site = &mut Site::soft(OpenLdap, 5);
     assert!(crowd(site, 3).iter().all(|bind| matches!(bind.step, Step::Read { is_needed: true, .. })));
     assert_eq!(site.bind("a", "right"), "read budget read send");
 }
 
 #[test]
-fn a_burst_of_guesses_is_queued_again_a_minute_after_a_read_found_no_account() {
+fn guesses_are_queued_again_a_minute_after_a_lookup_of_their_bind_name_found_no_account() {
     let site = &mut Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(1, "right"));
     site.found = None;
@@ -138,7 +138,7 @@ fn a_burst_of_guesses_is_queued_again_a_minute_after_a_read_found_no_account() {
 }
 
 #[test]
-fn logins_retry_a_failed_read_once_per_check_seconds_until_it_succeeds() {
+fn logins_retry_a_failed_account_read_once_per_check_interval_until_the_read_succeeds() {
     for (answer, much_later) in [(None, "slot/3 send"), (Some(Found::Nobody), "glance slot/3 send")] {
         let mut site = after_unread_login();
         assert_eq!(site.bind("a", "right"), "glance slot/3 send");
@@ -154,7 +154,7 @@ fn logins_retry_a_failed_read_once_per_check_seconds_until_it_succeeds() {
 }
 
 #[test]
-fn a_password_reset_through_the_proxy_grants_an_extra_attempt_as_explain_predicts() {
+fn a_password_reset_through_the_proxy_grants_an_extra_attempt_as_the_explain_command_predicts() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert!(site.sends(1, "forgotten") && site.sends(1, "forgotten too"));
     site.change("new");
@@ -166,7 +166,7 @@ fn a_password_reset_through_the_proxy_grants_an_extra_attempt_as_explain_predict
 }
 
 #[test]
-fn flushing_all_names_grants_no_extra_attempt_beyond_the_failure_budget() {
+fn flushing_the_whole_cache_grants_no_attempt_beyond_the_failures_that_soft_lockout_allows() {
     let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.scattered_guesses(), 3);
     let _ = site.cache.flush(FlushScope::All, site.now);
@@ -196,7 +196,7 @@ fn after_slow_failure(site: Site, password: &str) -> Site {
 }
 
 #[test]
-fn a_password_reset_clears_a_failure_that_was_cached_during_a_slow_read() {
+fn a_password_reset_clears_a_failure_that_was_cached_during_a_slow_account_read() {
     for kind in Kind::ALL.iter().copied() {
         let site = &mut after_slow_failure(Site::reading(kind, 5), "next");
         assert!(!site.sends(1, "next"), "{kind:?}");
@@ -206,7 +206,7 @@ fn a_password_reset_clears_a_failure_that_was_cached_during_a_slow_read() {
 }
 
 #[test]
-fn an_old_password_cached_during_a_slow_read_fails_once_after_a_reset_but_never_locks() {
+fn an_old_password_cached_during_a_slow_account_read_is_forwarded_at_most_once_after_a_password_reset() {
     for (failures_elsewhere, expected) in [(0, 1), (3, 1), (4, 0)] {
         let site = &mut after_slow_failure(Site::reading(OpenLdap, 5), "old");
         site.change("next");

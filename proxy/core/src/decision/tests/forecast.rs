@@ -16,7 +16,7 @@ fn classes(site: &Site) -> Vec<PasswordClass> {
 }
 
 #[test]
-fn each_password_is_listed_once_and_judged_from_the_address_that_sent_it() {
+fn the_login_forecast_lists_each_password_once_and_predicts_its_result_for_the_address_that_sent_it() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(USER, "right");
     site.sends(USER + 10, "one");
@@ -28,7 +28,7 @@ fn each_password_is_listed_once_and_judged_from_the_address_that_sent_it() {
 }
 
 #[test]
-fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
+fn the_result_of_a_throttled_unknown_password_is_predicted_for_the_address_that_sent_it() {
     let mut site = Site::soft(FreeIpa, 5);
     site.scattered_guesses();
     site.wait(11.0);
@@ -41,7 +41,7 @@ fn a_throttled_unknown_password_is_judged_from_the_address_that_sent_it() {
 }
 
 #[test]
-fn the_prediction_for_the_last_good_password_ignores_what_only_an_account_read_would_show() {
+fn the_last_good_password_is_predicted_to_be_forwarded_despite_a_password_change_not_yet_noticed() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(ATTACKER, "old");
     site.sends(USER, "right");
@@ -61,7 +61,7 @@ fn the_prediction_for_the_last_good_password_ignores_what_only_an_account_read_w
 }
 
 #[test]
-fn a_login_after_the_password_was_reset_to_the_same_value_classes_it_as_probably_good() {
+fn a_password_counts_as_probably_good_if_it_succeeded_over_two_seconds_after_the_last_password_change() {
     let mut site = Site::soft(OpenLdap, 5);
     site.sends(USER, "right");
     site.change_just_now("right");
@@ -74,7 +74,7 @@ fn a_login_after_the_password_was_reset_to_the_same_value_classes_it_as_probably
 }
 
 #[test]
-fn a_missing_change_time_means_a_lagging_replica_unless_a_reset_can_clear_that_time() {
+fn a_missing_password_change_time_implies_a_lagging_replica_unless_a_password_reset_can_clear_it() {
     for (kind, class) in [(OpenLdap, ProbablyGood), (ActiveDirectory, Stale)] {
         let mut site = Site::soft(kind, 5);
         let first = site.state.clone();
@@ -87,7 +87,7 @@ fn a_missing_change_time_means_a_lagging_replica_unless_a_reset_can_clear_that_t
 }
 
 #[test]
-fn a_password_is_known_bad_until_its_failure_expires_and_then_stale() {
+fn a_password_counts_as_known_bad_until_its_cached_failure_expires_and_then_as_outdated() {
     let mut site = Site::soft(OpenLdap, 5);
     site.state.changed = PasswordChange::Hidden;
     site.sends(ATTACKER, "old");

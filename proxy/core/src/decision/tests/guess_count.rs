@@ -24,7 +24,7 @@ fn is_blocked(site: &Site) -> bool {
 }
 
 #[test]
-fn a_prevented_lockout_begins_one_failure_after_the_threshold() {
+fn with_no_extra_guesses_a_source_is_blocked_one_failure_after_the_lockout_threshold() {
     for elsewhere in 0..=4 {
         let mut site = strict();
         site.fail_elsewhere(elsewhere);
@@ -46,7 +46,7 @@ fn four_guesses_between_logins_block_no_source_even_if_the_logins_bypass_the_pro
 }
 
 #[test]
-fn guesses_still_count_after_the_reset_of_a_failure_count_that_never_showed_them() {
+fn guesses_that_the_directory_never_counted_still_count_at_the_proxy_after_an_unlock() {
     let mut site = strict();
     site.counts = false;
     guess(&mut site, 4);
@@ -56,7 +56,7 @@ fn guesses_still_count_after_the_reset_of_a_failure_count_that_never_showed_them
 }
 
 #[test]
-fn a_login_restarts_the_guess_count_even_if_no_read_shows_zero_failures() {
+fn a_login_restarts_the_guess_count_even_if_no_account_read_shows_zero_failures() {
     let mut site = strict();
     for _ in 0..5 {
         site.fail_elsewhere(3);
@@ -66,7 +66,7 @@ fn a_login_restarts_the_guess_count_even_if_no_read_shows_zero_failures() {
 }
 
 #[test]
-fn the_failure_count_is_considered_reset_only_if_all_its_earlier_failures_are_gone() {
+fn the_directorys_failure_count_is_considered_reset_only_if_all_its_earlier_failures_are_gone() {
     for has_only_newer in [true, false] {
         let mut site = strict();
         site.fail_elsewhere(3);
@@ -97,7 +97,7 @@ fn guesses_count_only_within_the_observation_window() {
 }
 
 #[test]
-fn a_flush_or_the_end_of_a_prevented_lockout_resets_the_guess_limit() {
+fn the_guess_limit_is_reset_by_a_cache_flush_or_when_the_prevented_lockout_would_have_ended() {
     let ends: [fn(&mut Site); 2] = [Site::flush, |site| site.wait(600.0)];
     for end in ends {
         let mut site = Site::with_good_password(OpenLdap);
@@ -108,7 +108,7 @@ fn a_flush_or_the_end_of_a_prevented_lockout_resets_the_guess_limit() {
 }
 
 #[test]
-fn a_flush_also_restarts_the_guess_count_before_a_prevented_lockout_begins() {
+fn a_cache_flush_restarts_the_guess_count_even_before_the_lockout_threshold_is_reached() {
     let mut site = strict();
     site.fail_elsewhere(4);
     guess(&mut site, 1);

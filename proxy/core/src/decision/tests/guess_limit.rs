@@ -70,7 +70,7 @@ fn guesses_from_many_addresses_block_all_sources_at_the_full_guess_limit() {
 }
 
 #[test]
-fn only_the_first_rejection_reports_the_block_and_explain_shows_the_same_block() {
+fn a_new_block_of_a_source_is_reported_once_and_the_explain_command_shows_the_same_block() {
     let mut site = blocked_at_mail();
     let block = site.last.new_block.take().unwrap();
     let [mail, wiki] = [MAIL, WIKI].map(|source| Source::from(IpAddr::from([10, 0, 0, source])));
@@ -195,7 +195,7 @@ fn a_previously_blocked_source_does_not_take_the_attempt_granted_by_a_flush() {
 }
 
 #[test]
-fn a_block_applies_to_a_name_that_the_members_have_not_seen_before() {
+fn a_blocked_source_stays_blocked_when_it_uses_a_new_bind_name_for_the_same_account() {
     let mut site = blocked_at_mail();
     assert_eq!([site.bind("b", "right"), site.bind("b", "right")], ["read stopped", "stopped"]);
 }
@@ -224,7 +224,7 @@ fn a_new_account_that_reuses_the_name_of_a_blocked_account_is_not_blocked() {
 }
 
 #[test]
-fn if_no_source_can_be_blocked_guesses_beyond_half_of_the_guess_limit_are_forwarded() {
+fn if_sources_cannot_be_blocked_for_an_account_guesses_beyond_half_of_the_guess_limit_are_forwarded() {
     let without_account = |found| {
         let mut site = Site { found: Some(found), ..Site::soft(OpenLdap, 5) };
         assert!(site.sends(MAIL, "right"));
@@ -267,7 +267,7 @@ fn an_exempt_account_has_no_login_queue_and_its_new_password_is_sent_at_any_fail
 }
 
 #[test]
-fn a_name_that_has_logged_in_keeps_its_failure_budget_although_names_without_an_account_are_rejected() {
+fn the_option_to_reject_bind_names_without_an_account_does_not_apply_to_a_name_that_has_logged_in() {
     let mut site = Site { found: Some(Found::Nobody), ..Site::soft(OpenLdap, 5) };
     assert!(site.sends(MAIL, "right"));
     site.protection.soft_lockout.as_mut().unwrap().unresolved_names = UnresolvedNames::Refuse;
@@ -276,7 +276,7 @@ fn a_name_that_has_logged_in_keeps_its_failure_budget_although_names_without_an_
 }
 
 #[test]
-fn a_sprayed_password_counts_as_an_ordinary_guess_if_the_account_has_a_known_login() {
+fn a_sprayed_password_counts_as_an_ordinary_guess_if_the_account_has_logged_in_before() {
     let mut site = Site { refuses_sprays: Some(true), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.guesses_until_blocked(MAIL), 26);
     site.protection.soft_lockout = None;

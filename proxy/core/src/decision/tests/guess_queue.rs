@@ -32,7 +32,7 @@ fn one_short_of_a_block() -> Site {
 }
 
 #[test]
-fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_if_they_get_its_source_blocked() {
+fn the_correct_password_waits_behind_earlier_guesses_and_is_rejected_if_they_get_its_source_blocked() {
     for name in ["a", "unseen"] {
         let site = &mut one_short_of_a_block();
         let [first, second] = ["one", "two"].map(|guess| Bind::begin(site, "a", guess));
@@ -48,7 +48,7 @@ fn the_known_good_password_waits_behind_two_guesses_and_is_rejected_if_they_get_
 }
 
 #[test]
-fn binds_under_an_unseen_name_queue_in_the_order_of_their_reads_regardless_of_password() {
+fn binds_under_a_new_bind_name_queue_in_the_order_of_their_account_reads_regardless_of_password() {
     for password in ["right", "three"] {
         for has_read_first in [true, false] {
             let site = &mut one_short_of_a_block();
@@ -120,7 +120,7 @@ fn guesses_count_even_if_the_accounts_mutex_cannot_be_acquired() {
 }
 
 #[test]
-fn guesses_that_only_get_errors_add_up_although_the_failure_count_stays_zero() {
+fn guesses_that_end_in_errors_count_toward_the_guess_limit_although_the_directory_counts_no_failure() {
     let mut site = Site { lock_result: Err(FlowError::TimedOut), ..Site::with_good_password(OpenLdap) };
     assert_eq!(site.guesses_until_blocked(1), 6 + 20);
 }
@@ -138,7 +138,7 @@ fn a_guess_counts_even_if_the_coordinator_of_its_name_is_unreachable() {
 }
 
 #[test]
-fn an_identical_bind_does_not_share_the_rejection_of_a_blocked_bind() {
+fn a_bind_that_waited_for_an_identical_blocked_bind_is_checked_for_a_block_on_its_own() {
     let site = &mut one_short_of_a_block();
     site.guess(1);
     let [first, mut second] = [(); 2].map(|()| Bind::begin(site, "unseen", "right"));
@@ -149,7 +149,7 @@ fn an_identical_bind_does_not_share_the_rejection_of_a_blocked_bind() {
 }
 
 #[test]
-fn binds_from_a_blocked_source_wait_for_the_read_that_may_end_the_block() {
+fn binds_from_a_blocked_source_wait_for_the_account_read_that_may_end_the_block() {
     for has_changed in [true, false] {
         let site = &mut one_short_of_a_block();
         site.guess(1);
@@ -196,7 +196,7 @@ fn if_the_guess_limit_cannot_block_sources_32_guesses_wait_and_further_ones_are_
 }
 
 #[test]
-fn any_number_of_guesses_may_wait_if_the_correct_password_would_not_overtake_them() {
+fn the_guess_queue_is_unlimited_if_the_correct_password_would_not_overtake_the_queued_guesses() {
     let without_login: fn(&mut Site) = |site| {
         site.found = Some(Found::Nobody);
         site.guess(1);

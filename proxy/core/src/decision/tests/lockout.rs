@@ -22,7 +22,7 @@ fn lock(site: &mut Site) {
 }
 
 #[test]
-fn every_password_takes_the_same_steps_while_the_account_is_locked_or_disabled() {
+fn binds_to_a_locked_or_expired_account_are_handled_alike_whatever_their_password() {
     let expire: fn(&mut Site) = |site| site.state.status = AccountStatus::Expired;
     for site in [Site::reading, Site::soft] {
         for bar in [lock, expire] {
@@ -119,7 +119,7 @@ fn without_account_state_failures_before_the_last_login_are_no_sign_of_a_lockout
 }
 
 #[test]
-fn a_lockout_that_rests_on_an_assumed_threshold_does_not_bypass_the_cache() {
+fn a_cached_password_is_not_forwarded_to_a_locked_account_whose_lockout_policy_is_unknown() {
     let mut site = Site::reading(DirectoryServer389, 5);
     site.state.policy = crate::account::AccountPolicy::Unknown;
     assert!(site.sends(1, "old"));

@@ -59,7 +59,7 @@ fn a_bind_that_ends_without_an_answer_lets_the_next_identical_bind_ask_the_direc
 }
 
 #[test]
-fn a_bind_is_not_forwarded_if_the_coordinator_of_its_name_has_the_answer_or_is_unreachable() {
+fn a_bind_is_not_forwarded_if_the_member_that_coordinates_its_name_answers_it_or_is_unreachable() {
     let answered = |answer| {
         let site = &mut plain();
         Bind::begin(site, "foreign", "old").tell(site, StepResult::CoordinatorAnswered(answer)).clone()
@@ -115,7 +115,7 @@ fn a_login_that_waited_for_the_concurrency_limit_shares_the_rejection_of_the_pre
 }
 
 #[test]
-fn a_logins_failure_is_cached_despite_the_earlier_successes_that_it_waited_for() {
+fn a_password_that_succeeded_for_one_login_is_cached_as_failed_if_the_next_queued_login_fails() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, mut second] = two_logins(site);
     first.prepare(site).send(site);
@@ -148,7 +148,7 @@ fn a_former_password_stays_known_bad_regardless_of_the_order_in_which_logins_fin
 }
 
 #[test]
-fn a_failure_that_is_answered_after_a_flush_is_not_cached_but_makes_its_password_stale() {
+fn a_bind_in_flight_during_a_flush_is_not_cached_but_its_failed_password_can_still_be_throttled() {
     let site = &mut Site::soft(FreeIpa, 5);
     let bind = Bind::begin(site, "a", "old").prepare(site);
     site.flush();
@@ -159,7 +159,7 @@ fn a_failure_that_is_answered_after_a_flush_is_not_cached_but_makes_its_password
 }
 
 #[test]
-fn the_account_read_before_a_free_mutex_is_reused_only_if_no_failure_or_other_bind_is_known() {
+fn an_account_is_read_again_after_taking_its_mutex_if_it_has_failures_or_another_bind_intervened() {
     for (failures, meanwhile, is_sent) in
         [(0, None, true), (1, None, false), (0, Some("guess"), false), (0, Some("right"), false)]
     {
@@ -179,7 +179,7 @@ fn the_account_read_before_a_free_mutex_is_reused_only_if_no_failure_or_other_bi
 }
 
 #[test]
-fn a_known_good_password_failing_under_a_new_name_triggers_a_read_despite_a_read_timeout() {
+fn a_known_good_password_failing_under_a_new_name_triggers_an_account_read_even_after_a_timeout() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     site.bind("b", "guess");
@@ -201,7 +201,7 @@ fn a_password_change_first_seen_in_the_account_read_after_a_guess_is_recorded() 
 }
 
 #[test]
-fn rejecting_a_known_good_password_triggers_a_read_even_if_the_previous_read_timed_out() {
+fn the_failure_of_a_known_good_password_triggers_an_account_read_even_if_the_last_one_timed_out() {
     let mut site = Site::soft(OpenLdap, 5);
     site.bind("a", "right");
     site.bind("a", "guess");
@@ -243,7 +243,7 @@ fn shadow_mode_counts_the_second_of_two_identical_failures_as_avoidable() {
 }
 
 #[test]
-fn the_second_of_two_identical_failures_only_raises_the_failure_count() {
+fn a_second_concurrent_failure_of_a_password_is_counted_but_does_not_extend_its_ttl() {
     let site = &mut Site::soft(OpenLdap, 5);
     let [first, second] = two_logins(site).map(|bind| bind.prepare(site));
     site.right = "nothing";
@@ -285,7 +285,7 @@ fn a_failed_password_is_not_sent_to_a_lagging_replica_unless_it_has_succeeded_si
 }
 
 #[test]
-fn a_failure_in_flight_during_a_password_change_that_clears_the_count_is_recorded_as_the_first() {
+fn a_failure_in_flight_when_a_password_change_resets_the_failure_count_is_counted_as_failure_one() {
     for (kind, spent) in [(OpenLdap, 1), (FreeIpa, 2)] {
         let site = &mut Site::soft(kind, 5);
         site.bind("a", "first");
@@ -299,7 +299,7 @@ fn a_failure_in_flight_during_a_password_change_that_clears_the_count_is_recorde
 }
 
 #[test]
-fn a_new_password_sent_before_the_change_time_is_written_stays_known_good() {
+fn a_new_password_used_before_the_directory_records_the_time_of_its_change_stays_known_good() {
     let site = &mut Site::soft(DirectoryServer389, 3);
     (site.right, site.state.last_write) = ("new", Some(site.state.read_at));
     let (mut bind, undated) = (Bind::begin(site, "a", "new"), site.read());
@@ -328,7 +328,7 @@ fn constant_writes_to_an_entry_delay_a_new_password_but_do_not_reject_it() {
 }
 
 #[test]
-fn a_bind_waits_for_a_password_change_time_to_be_written_even_after_waiting_for_an_earlier_write() {
+fn a_bind_that_waited_after_one_write_to_the_account_waits_again_if_a_password_change_follows() {
     let site = &mut Site::soft(DirectoryServer389, 3);
     site.state.last_write = Some(site.state.read_at);
     let (mut bind, written) = (Bind::begin(site, "a", "new"), site.read());

@@ -27,7 +27,7 @@ fn hidden(mut site: Site) -> Site {
 }
 
 #[test]
-fn an_unlock_in_the_directory_restores_the_failure_budget() {
+fn an_unlock_in_the_directory_restores_the_number_of_failures_that_soft_lockout_allows() {
     for kind in [OpenLdap, DirectoryServer389, FreeIpa, ActiveDirectory] {
         assert_eq!(after_three(Site::soft(kind, 5), 0.0, |_| {}), 3);
     }
@@ -108,7 +108,7 @@ fn a_count_reset_clears_failures_recorded_under_the_configured_name_of_the_same_
 }
 
 #[test]
-fn a_failure_that_active_directory_did_not_count_uses_no_budget() {
+fn a_failure_that_active_directory_did_not_count_does_not_count_toward_throttling() {
     let mut site = unshown(Site::soft(ActiveDirectory, 5));
     assert_eq!(site.guesses(1), 10);
 }
@@ -121,7 +121,7 @@ fn a_password_change_does_not_clear_the_failures_that_immediately_follow_it() {
 }
 
 #[test]
-fn an_old_password_failing_as_a_password_change_reaches_a_replica_leaves_the_user_the_last_attempt() {
+fn the_last_attempt_is_kept_for_the_new_password_if_the_old_one_fails_while_the_change_replicates() {
     let mut site = unshown(Site::soft(OpenLdap, 3));
     site.set_before_answer = Some("new");
     assert!(site.sends(1, "right"));

@@ -20,7 +20,7 @@ fn after_login(mut site: Site) -> Site {
 }
 
 #[test]
-fn a_known_good_password_is_sent_without_a_read_until_something_has_failed() {
+fn a_known_good_password_is_forwarded_without_an_account_read_until_another_password_fails() {
     let mut site = Site::soft(OpenLdap, 5);
     assert_eq!(site.bind("a", "right"), "read budget read send");
     assert_eq!(site.last.account_to_pin, Some(site.state.account));
@@ -34,7 +34,7 @@ fn a_known_good_password_is_sent_without_a_read_until_something_has_failed() {
 }
 
 #[test]
-fn a_known_good_password_is_sent_even_if_its_read_fails() {
+fn a_known_good_password_is_forwarded_even_if_the_account_read_fails() {
     for found in [Found::Late, Found::Unreadable] {
         let mut site = after_login(Site::soft(OpenLdap, 5));
         site.guesses(2);
@@ -113,7 +113,7 @@ fn logins_under_different_names_of_one_account_take_a_mutex_for_their_password()
 }
 
 #[test]
-fn the_coordinator_is_asked_unless_the_password_has_just_succeeded_repeatedly() {
+fn a_bind_skips_the_coordinating_member_only_if_its_password_has_just_succeeded_twice() {
     let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
     assert_eq!([(); 3].map(|()| site.bind("foreign", "right")), ["owner send", "owner send", "send"]);
     assert_eq!([site.bind("foreign", "old"), site.bind("foreign", "old")], ["owner send", "remembered"]);
@@ -176,7 +176,7 @@ fn a_bind_waits_a_second_after_a_write_so_that_modify_timestamp_reveals_a_second
 }
 
 #[test]
-fn a_change_is_ordered_after_the_previous_login_even_if_the_clock_is_behind() {
+fn a_password_change_counts_as_later_than_the_previous_login_even_if_the_proxys_clock_goes_back() {
     let mut site = after_login(Site::reading(OpenLdap, 5));
     site.change("new");
     site.now.0 -= 3_100;
@@ -199,7 +199,7 @@ fn a_failure_count_that_lags_behind_is_read_up_to_two_more_times() {
 }
 
 #[test]
-fn an_account_that_could_not_be_read_is_not_assumed_to_be_safe() {
+fn a_bind_is_reported_as_unprotected_from_lockout_if_the_accounts_lockout_state_cannot_be_read() {
     use UnprotectedAttempt::*;
     assert_eq!(Site { found: Some(Found::Late), ..Site::soft(OpenLdap, 5) }.bind("a", "guess"), "read busy");
     assert_eq!(Site { found: Some(Found::Late), ..Site::reading(OpenLdap, 5) }.bind("a", "guess"), "read send");
@@ -236,7 +236,7 @@ fn names_without_an_account_can_be_rejected() {
 }
 
 #[test]
-fn only_the_first_throttled_password_reports_the_failure_count() {
+fn the_failure_count_at_which_throttling_began_is_reported_only_for_the_first_throttled_bind() {
     let mut site = Site::soft(OpenLdap, 5);
     site.fail_elsewhere(3);
     let began = ["one", "two"].map(|guess| (site.bind("a", guess), site.last.refusal).1);
@@ -342,7 +342,7 @@ fn a_known_good_password_needs_no_mutex_on_the_account_while_the_failure_count_i
 }
 
 #[test]
-fn a_name_without_an_account_has_a_known_good_password_and_a_failure_budget_that_a_login_resets() {
+fn soft_lockout_throttles_guesses_at_a_name_without_an_account_until_a_login_succeeds() {
     let mut site = after_login(Site { found: Some(Found::Nobody), ..Site::reading(OpenLdap, 5) });
     assert_eq!(site.bind("a", "right"), "send");
     site.protection.soft_lockout = Some(SoftLockout::default());
@@ -379,7 +379,7 @@ fn the_names_that_were_read_can_be_looked_up_by_their_account() {
 }
 
 #[test]
-fn a_bind_is_reported_as_unprotected_if_failures_seem_expired_only_by_an_unverified_directory_clock() {
+fn a_bind_is_reported_as_risking_a_lockout_if_the_expiry_of_earlier_failures_is_uncertain() {
     for (failures, doubtful, is_safe) in [(1, 2, true), (1, 3, false), (4, 0, true)] {
         let mut site = Site { counts: false, ..Site::soft(OpenLdap, 5) };
         (site.state.failures, site.state.doubtful_failures, site.state.lock) = (Some(failures), doubtful, Lock::Over);
@@ -409,7 +409,7 @@ fn a_password_stays_known_good_if_the_accounts_history_has_it_under_a_removed_ha
 }
 
 #[test]
-fn a_bind_that_fails_after_pausing_for_a_recent_password_change_is_cached_until_the_next_change() {
+fn a_failure_is_cached_until_the_next_password_change_if_its_bind_waited_out_a_recent_change() {
     let mut site = Site::soft(OpenLdap, 5);
     site.change_just_now("new");
     assert!(site.bind("a", "guess").contains("wait"));

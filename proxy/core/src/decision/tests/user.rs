@@ -17,7 +17,7 @@ fn tries(site: &mut Site, password: &str) -> [bool; 2] {
 }
 
 #[test]
-fn failures_that_bypass_the_proxy_leave_an_attempt_for_a_repeated_password() {
+fn a_throttled_password_is_forwarded_on_its_second_try_if_some_failures_bypassed_the_proxy() {
     for (own, elsewhere, is_sent) in [(0, 3, true), (2, 1, true), (0, 4, false), (3, 0, false)] {
         let mut site = Site::soft(ActiveDirectory, 5);
         (0..own).for_each(|number| assert!(site.sends(10 + number, &format!("guess {number}"))));
@@ -28,7 +28,7 @@ fn failures_that_bypass_the_proxy_leave_an_attempt_for_a_repeated_password() {
 }
 
 #[test]
-fn repeated_guesses_may_exceed_the_failure_budget_only_until_the_proxy_itself_has_forwarded_that_many() {
+fn retyped_guesses_are_forwarded_only_until_the_proxys_own_failures_reach_the_throttling_limit() {
     let mut site = Site::soft(OpenLdap, 10);
     site.protection.soft_lockout.as_mut().unwrap().reserve = 7;
     site.fail_elsewhere(3);
@@ -64,7 +64,7 @@ fn set_again() -> Site {
 }
 
 #[test]
-fn a_flush_lets_a_stale_correct_password_through_but_the_lockout_duration_does_not() {
+fn a_correct_password_throttled_for_failing_earlier_is_forwarded_after_a_flush_but_not_by_waiting() {
     let mut site = set_again();
     site.wait(601.0);
     assert_eq!(tries(&mut site, "right"), [false, false]);
@@ -79,7 +79,7 @@ fn a_flush_lets_a_stale_correct_password_through_but_the_lockout_duration_does_n
 }
 
 #[test]
-fn a_flush_stops_admitting_a_stale_password_after_ten_minutes_a_change_or_a_repeated_unknown_password() {
+fn the_extra_attempt_that_a_flush_grants_a_previously_failed_password_can_expire_or_be_cancelled() {
     type Happening = fn(&mut Site);
     let happenings: [(Happening, bool); 4] = [
         (|site| site.wait(599.889), true),
@@ -103,7 +103,7 @@ fn a_flush_stops_admitting_a_stale_password_after_ten_minutes_a_change_or_a_repe
 }
 
 #[test]
-fn a_change_through_the_proxy_grants_a_stale_password_no_attempt_but_a_later_flush_does() {
+fn a_throttled_old_password_gets_another_attempt_from_a_flush_but_not_from_a_password_change() {
     let mut site = Site::soft(FreeIpa, 3);
     site.sends(USER, "right");
     site.sends(ATTACKER, "guess");
@@ -123,7 +123,7 @@ fn a_change_through_the_proxy_grants_a_stale_password_no_attempt_but_a_later_flu
 }
 
 #[test]
-fn a_flush_grants_a_stale_password_no_attempt_whose_failure_would_lock_the_account() {
+fn a_flush_does_not_let_a_previously_failed_password_through_if_it_could_lock_the_account() {
     let mut site = set_again();
     site.fail_elsewhere(1);
     site.flush();
@@ -132,7 +132,7 @@ fn a_flush_grants_a_stale_password_no_attempt_whose_failure_would_lock_the_accou
 }
 
 #[test]
-fn a_flush_lets_a_stale_password_through_only_if_it_is_later_than_the_last_failure_and_password_change() {
+fn a_flush_unblocks_a_failed_password_only_if_the_flush_follows_the_last_failure_and_password_change() {
     let flush_now = |site: &mut Site| drop(site.cache.flush(FlushScope::Name(b"a"), site.now));
     for (after_failure, is_sent) in [(0.0, false), (0.001, true)] {
         let mut site = set_again();
@@ -165,7 +165,7 @@ fn a_flush_lets_a_stale_password_through_only_if_it_is_later_than_the_last_failu
 }
 
 #[test]
-fn a_password_throttled_before_the_last_login_has_no_claim_on_the_extra_attempt_that_a_flush_grants() {
+fn only_passwords_throttled_since_the_last_login_compete_for_the_extra_attempt_after_a_flush() {
     for (is_after_login, is_sent) in [(false, true), (true, false)] {
         let mut site = set_again();
         let login = site.record().last_success().unwrap();
@@ -180,7 +180,7 @@ fn a_password_throttled_before_the_last_login_has_no_claim_on_the_extra_attempt_
 }
 
 #[test]
-fn after_a_change_the_old_password_is_sent_only_if_the_failure_budget_and_the_extra_attempt_are_unspent() {
+fn after_a_password_change_the_old_password_is_throttled_if_other_failures_used_up_the_attempts() {
     for (failures, is_sent) in [(5, true), (6, false)] {
         let mut site = Site::soft(OpenLdap, 10);
         site.protection.soft_lockout.as_mut().unwrap().reserve = 4;
@@ -209,7 +209,7 @@ fn throttled(password: &str, times: u32) -> Site {
 }
 
 #[test]
-fn a_password_often_throttled_before_a_change_is_not_a_guess_and_stays_stale_if_it_fails() {
+fn a_password_throttled_five_times_before_a_password_change_is_treated_as_old_and_not_as_a_guess() {
     for (times, is_sent) in [(4, false), (5, true)] {
         let mut site = throttled("old", times);
         site.change("new");
@@ -231,7 +231,7 @@ fn a_password_tried_before_a_password_change_does_not_count_as_retyped_when_sent
 }
 
 #[test]
-fn a_password_accepted_without_an_account_read_cannot_lock_the_account_after_a_change() {
+fn a_password_accepted_while_the_account_was_unreadable_cannot_lock_it_after_a_password_change() {
     for (is_name_known, is_changed) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut site = Site::soft(OpenLdap, 5);
         site.change("right");
@@ -272,7 +272,7 @@ fn guesses_at_a_locked_account_are_throttled_only_while_it_cannot_be_read() {
 }
 
 #[test]
-fn a_single_password_gets_no_source_blocked_if_the_failure_count_outlasted_a_lockout() {
+fn one_password_does_not_get_its_source_blocked_if_the_failure_count_stays_high_after_a_lockout() {
     let mut site = Site::soft(ActiveDirectory, 5);
     site.allow(0);
     site.fail_elsewhere(5);

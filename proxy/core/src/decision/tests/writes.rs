@@ -72,7 +72,7 @@ fn with_an_unreadable_failure_count_only_a_flush_grants_an_attempt_that_may_lock
 }
 
 #[test]
-fn for_a_name_without_an_account_a_write_grants_an_attempt_but_only_a_flush_one_that_may_lock_it() {
+fn for_an_unresolved_name_only_a_flush_and_not_an_ldap_write_allows_a_guess_that_may_cause_a_lockout() {
     for (write, found) in WRITES.into_iter().zip([Found::Nobody, Found::Unreadable]) {
         let mut site = without_account(found);
         assert_eq!(site.scattered_guesses(), 3);
@@ -98,7 +98,7 @@ fn writes_do_not_extend_the_throttling_of_guesses_at_a_name_without_an_account()
 }
 
 #[test]
-fn a_write_clears_a_cached_failure_under_every_name_but_the_failure_still_uses_the_failure_budget() {
+fn a_write_to_the_account_clears_a_cached_failure_but_the_failure_still_counts_toward_throttling() {
     for write in WRITES {
         let mut site = Site::soft(OpenLdap, 5);
         site.state.failures = None;
@@ -124,7 +124,7 @@ fn a_failure_cleared_by_an_unlock_stays_cleared_after_the_cache_has_forgotten_th
 }
 
 #[test]
-fn a_write_clears_an_earlier_failure_that_reaches_the_member_later() {
+fn an_unlock_clears_an_earlier_failure_even_if_this_member_learns_of_the_failure_afterwards() {
     let mut site = Site::reading(OpenLdap, 5);
     assert!(site.sends(MAIL, "early"));
     let unreachable = std::mem::replace(&mut site.cache, BindCache::new(100, fixture::policy()));

@@ -56,7 +56,7 @@ fn a_failure_is_cached_only_for_its_ttl_if_the_password_could_become_correct_unn
 }
 
 #[test]
-fn a_failure_is_cached_only_briefly_after_a_change_or_for_a_known_good_password() {
+fn a_failure_is_cached_only_briefly_right_after_a_password_change_or_for_a_known_good_password() {
     assert_eq!(sent_after(with(|site| site.change_just_now("new")), "old", [9.0, 11.0]), [false, true]);
     let outage = with(|site| {
         site.sends(1, "right");
@@ -66,7 +66,7 @@ fn a_failure_is_cached_only_briefly_after_a_change_or_for_a_known_good_password(
 }
 
 #[test]
-fn with_soft_lockout_a_failure_right_after_a_change_is_cached_until_the_next_change() {
+fn with_soft_lockout_a_failure_right_after_a_password_change_is_cached_until_the_next_change() {
     for kind in [OpenLdap, ActiveDirectory] {
         let mut site = Site::soft(kind, 5);
         site.change_just_now("first");
@@ -80,7 +80,7 @@ fn with_soft_lockout_a_failure_right_after_a_change_is_cached_until_the_next_cha
 }
 
 #[test]
-fn a_lagging_replica_does_not_make_the_new_password_stale() {
+fn a_rejection_by_a_lagging_replica_does_not_make_the_proxy_treat_the_new_password_as_an_old_one() {
     for mut site in [Site::reading(OpenLdap, 5), Site::soft(OpenLdap, 5)] {
         let behind = site.state.clone();
         site.change("new");
@@ -113,7 +113,7 @@ fn the_former_password_fails_only_once_even_right_after_the_change() {
 }
 
 #[test]
-fn a_later_failure_does_not_hide_that_the_former_password_was_restored_in_the_same_second() {
+fn a_password_changed_and_restored_within_one_second_is_forwarded_again_despite_a_later_typo() {
     for site in [Site::reading, Site::soft] {
         for kind in [OpenLdap, DirectoryServer389] {
             for (is_restored, name) in [(true, "a"), (true, "b"), (false, "a"), (false, "b")] {
@@ -135,7 +135,7 @@ fn a_later_failure_does_not_hide_that_the_former_password_was_restored_in_the_sa
 }
 
 #[test]
-fn the_former_password_stays_known_bad_if_a_later_count_included_its_now_expired_failure() {
+fn an_old_password_stays_cached_when_the_directorys_failure_count_drops_because_a_failure_expired() {
     for site in [Site::reading, Site::soft] {
         for (typo_after, is_sent) in [(4.0, false), (0.1, true)] {
             let mut site = site(OpenLdap, 10);
@@ -152,7 +152,7 @@ fn the_former_password_stays_known_bad_if_a_later_count_included_its_now_expired
 }
 
 #[test]
-fn a_password_change_that_no_attribute_shows_clears_earlier_failures_and_limits_later_ones_to_their_ttl() {
+fn a_password_change_that_no_account_attribute_shows_still_clears_earlier_cached_failures() {
     let mut site = Site::reading(OpenLdap, 10);
     assert!(site.sends(1, "right") && site.sends(1, "early"));
     site.right = "early";
@@ -203,7 +203,7 @@ fn a_login_under_one_name_does_not_clear_another_names_cached_failure_before_the
 }
 
 #[test]
-fn a_password_set_again_is_throttled_near_the_threshold_under_a_name_where_it_failed() {
+fn a_password_that_failed_and_was_then_set_is_throttled_if_the_account_is_close_to_a_lockout() {
     let mut site = Site::reading(ActiveDirectory, 5);
     assert!(site.bind("b", "early").ends_with("send"));
     site.change("early");
@@ -240,7 +240,7 @@ fn a_known_bad_password_causes_one_account_read_per_check_interval() {
 }
 
 #[test]
-fn a_throttled_stale_password_does_not_cause_an_account_read_each_time() {
+fn retries_of_a_throttled_old_password_do_not_each_cause_an_account_read() {
     let mut site = Site::reading(OpenLdap, 5);
     site.change_just_now("new");
     site.bind("a", "old");
@@ -253,7 +253,7 @@ fn a_throttled_stale_password_does_not_cause_an_account_read_each_time() {
 }
 
 #[test]
-fn a_stale_password_that_has_succeeded_under_another_name_is_no_longer_throttled() {
+fn a_previously_failed_password_is_no_longer_throttled_once_it_succeeds_under_another_name() {
     let mut site = Site::reading(OpenLdap, 5);
     site.change_just_now("new");
     site.bind("a", "early");
@@ -350,7 +350,7 @@ fn a_password_change_clears_the_cached_failure_at_the_member_that_coordinates_th
 }
 
 #[test]
-fn a_stale_password_is_sent_as_soon_as_the_failure_budget_allows_it() {
+fn a_previously_failed_password_is_forwarded_as_soon_as_the_account_can_afford_another_failure() {
     let mut site = Site::reading(FreeIpa, 5);
     (0..5).for_each(|_| _ = site.bind("a", "old"));
     site.change("old");
@@ -371,7 +371,7 @@ fn a_name_reassigned_to_another_account_is_judged_by_that_accounts_failures() {
 }
 
 #[test]
-fn a_password_accepted_before_account_state_tracking_is_known_bad_only_briefly() {
+fn a_password_that_succeeded_before_account_reads_were_enabled_is_cached_only_briefly_if_it_fails() {
     let mut site = Site { protection: Protection::default(), ..Site::soft(OpenLdap, 9) };
     site.bind("a", "right");
     (site.protection, site.right) = (Site::soft(OpenLdap, 9).protection, "nothing");
@@ -393,7 +393,7 @@ fn a_success_clears_the_failures_under_other_names_if_its_password_is_among_them
 }
 
 #[test]
-fn the_success_of_a_password_that_failed_earlier_reveals_a_change_that_no_attribute_shows() {
+fn the_success_of_a_password_that_failed_earlier_is_taken_as_evidence_of_a_password_change() {
     for (counts, is_shown, is_unseen) in [(true, false, true), (true, true, false), (false, false, false)] {
         let mut site = Site { counts, ..Site::reading(OpenLdap, 5) };
         site.bind("a", "early");
@@ -430,7 +430,7 @@ fn the_failure_of_a_superseded_password_leaves_its_successor_known_good() {
 }
 
 #[test]
-fn a_login_rejected_as_its_account_locks_is_recorded_for_explain_but_stays_known_good() {
+fn a_correct_password_rejected_as_its_account_locks_stays_known_good_and_the_rejection_is_recorded() {
     for (seconds_since_lock, is_noted) in [(0.0, true), (5.0, false)] {
         let mut site = Site::with_good_password(OpenLdap);
         site.fail_elsewhere(5);

@@ -85,7 +85,7 @@ fn a_flood_of_other_names_does_not_hide_a_repeating_device() {
 }
 
 #[test]
-fn the_table_reports_the_time_up_to_which_it_has_lost_binds() {
+fn a_full_device_table_reports_the_time_of_the_latest_bind_that_it_evicted() {
     let mut sketch = Offenders::new(2);
     record(&mut sketch, 1, 1, 5);
     record(&mut sketch, 2, 1, 6);
@@ -108,7 +108,7 @@ fn a_full_table_drops_inactive_devices_first_and_its_counts_are_exact_again_a_da
 }
 
 #[test]
-fn after_an_inactive_day_only_a_different_password_restarts_the_counts() {
+fn a_devices_failure_count_restarts_only_if_it_sends_a_different_password_after_an_inactive_day() {
     let mut table = Offenders::new(4);
     let counts = [(1, 0), (1, 7 * DAY), (2, 8 * DAY), (3, 10 * DAY)].map(|(password, now)| {
         send(&mut table, key(1), b"cn=1", source(1), Failed::Here(PasswordCounter::one(&Digest([password; 16]))), now);
@@ -232,7 +232,7 @@ fn binds_taken_over_from_another_member_are_added_and_get_no_second_audit_event(
 }
 
 #[test]
-fn a_repaired_devices_counts_are_not_merged_with_a_later_typo_whichever_member_takes_over_the_other() {
+fn merging_two_members_statistics_does_not_add_a_devices_long_past_failures_to_a_recent_typo() {
     let table = |password, tries, at| {
         let mut table = Offenders::new(10);
         let failed = Failed::Here(PasswordCounter::one(&Digest([password; 16])));

@@ -49,7 +49,7 @@ fn backoff_grows_to_five_seconds_and_is_reset_by_a_connection() {
 }
 
 #[test]
-fn addresses_that_lead_to_no_new_member_are_not_counted_and_get_a_long_backoff() {
+fn addresses_that_lead_to_no_new_member_do_not_count_as_peers_and_get_a_long_backoff() {
     for failure in [Failure::NotAMember, Failure::Myself, Failure::Alias] {
         let mut plan = DialPlan::default();
         plan.learn(&found([1, 2]), ProcessTick(0));
@@ -184,7 +184,7 @@ fn after_an_introduction() -> DialPlan {
 }
 
 #[test]
-fn an_address_introduced_by_a_peer_is_dialled_once_and_no_member_is_expected_there() {
+fn an_address_learned_from_a_peer_is_dialled_once_and_does_not_count_as_a_missing_member() {
     let mut plan = DialPlan::default();
     for now in [ProcessTick(0), ProcessTick(10_000)] {
         plan.introduced(&members([1]), now);
@@ -205,7 +205,7 @@ fn a_connected_member_is_not_dialled_at_a_second_address() {
 }
 
 #[test]
-fn a_non_member_at_an_introduced_address_is_skipped_until_the_member_or_certificate_changes() {
+fn a_useless_address_learned_from_a_peer_is_redialled_only_for_a_new_member_or_certificate() {
     let now = ProcessTick(0);
     for failure in [Failure::NotAMember, Failure::Incompatible, Failure::Myself, Failure::Hairpin, Failure::Alias] {
         let mut plan = DialPlan::default();
@@ -263,7 +263,7 @@ fn a_flood_of_addresses_introduced_by_peers_leaves_room_for_discovered_and_incom
 }
 
 #[test]
-fn a_service_that_routed_back_to_this_member_is_retried_soon_while_the_member_is_alone() {
+fn a_kubernetes_service_that_routed_back_to_this_member_is_redialled_soon_if_it_has_no_peers() {
     let mut plan = after_an_introduction();
     plan.learn(&found([2]), ProcessTick(0));
     plan.due(ProcessTick(0));

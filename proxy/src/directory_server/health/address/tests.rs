@@ -39,7 +39,7 @@ fn two_failed_checks_make_a_server_degraded_and_one_successful_check_makes_it_he
 }
 
 #[test]
-fn an_empty_replica_cannot_replace_a_server_that_has_failed_during_its_last_checks() {
+fn an_empty_replica_cannot_replace_a_populated_server_whose_latest_health_checks_failed() {
     let health = checked(&[Entry, BaseAnswer::Dropped, Unanswered(Duration::from_secs(3))]);
     let old = health.answered_view().unwrap();
     assert!(view(&[Missing]).obstacle_to_replacing(&[old]).is_some());
@@ -83,7 +83,7 @@ fn a_replica_in_initial_replication_is_not_healthy_until_its_context_csn_search_
 }
 
 #[test]
-fn a_base_entry_failing_at_all_servers_does_not_degrade_the_server_that_is_checked_first() {
+fn a_server_stays_healthy_if_the_search_for_the_base_entry_fails_at_all_servers() {
     for answer in [Missing, BaseAnswer::Errs(80), BaseAnswer::Dropped] {
         let mut first = AddressHealth::default();
         let second = checked(&[Entry, answer]);
@@ -117,7 +117,7 @@ fn a_replica_still_counts_as_empty_when_the_other_server_disables_anonymous_acce
 }
 
 #[test]
-fn logins_of_two_users_show_that_a_base_entry_reported_as_missing_is_only_hidden() {
+fn successful_logins_of_two_users_show_that_a_server_hides_its_base_entry_and_is_not_empty() {
     for (names, is_healthy) in [(["cn=admin", "cn=admin"], false), (["cn=admin", "uid=ann"], true)] {
         let mut health = checked(&[Entry, Missing]);
         names.iter().for_each(|name| health.bind_answered(Some(name.as_bytes())));
@@ -130,7 +130,7 @@ fn logins_of_two_users_show_that_a_base_entry_reported_as_missing_is_only_hidden
 }
 
 #[test]
-fn a_server_with_hidden_entries_looks_empty_again_if_another_accepts_a_login_it_rejects() {
+fn a_server_believed_to_hide_its_entries_counts_as_empty_if_it_rejects_a_login_that_another_accepts() {
     let (mut health, login, now) = (checked(&[Missing, Missing]), LoginHash([0; 16]), ProcessTick(11_000));
     health.failed(Failure::Timeout, &HealthCheck::default(), now);
     assert_eq!(health.entries_to_prove(b"uid=ann,dc=0"), ["dc=0"], "for a login that has waited through a pause");
@@ -204,7 +204,7 @@ fn down(failure: Failure) -> AddressHealth {
 }
 
 #[test]
-fn requests_are_cut_off_only_if_their_server_is_silent_and_another_is_healthy() {
+fn requests_in_flight_are_aborted_only_if_their_server_is_silent_and_another_server_is_healthy() {
     let (frozen, full) = (down(Failure::Timeout), down(Failure::Other));
     assert_eq!([29_999, 30_000].map(|now| advice(&frozen, 0, 0, true, now)), [Stay, CutOff]);
     assert_eq!(advice(&frozen, 0, 0, false, 600_000), Stay);
@@ -224,7 +224,7 @@ fn clients_stay_at_a_server_that_refuses_new_connections_while_its_open_connecti
 }
 
 #[test]
-fn a_server_that_times_out_counts_as_only_paused_until_25_seconds_after_its_last_answer() {
+fn clients_wait_for_a_server_that_times_out_until_it_has_been_silent_for_25_seconds() {
     let is_over = |failure, last_heard, now| {
         let mut health = checked(&[Entry]);
         health.failed(failure, &HealthCheck::default(), ProcessTick(13_000));

@@ -51,7 +51,7 @@ fn an_old_password_fails_only_once_over_five_starts_of_a_pod_with_the_recreate_s
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "needs our own cluster: make e2e-full")]
-fn an_operator_managed_cluster_member_that_cannot_run_is_reported_and_the_application_still_works() {
+fn an_application_with_a_sidecar_works_when_a_quota_blocks_the_operators_extra_cluster_member() {
     with_namespace("sidecars-no-member", |namespace| {
         namespace.quota("pods", 1);
         let mut wiki = Wiki::new(namespace, Setup::Inject);

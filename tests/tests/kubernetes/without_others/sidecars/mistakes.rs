@@ -11,7 +11,7 @@ fn expect_described(wiki: &Wiki<'_>, text: &str) {
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "takes a minute on our own cluster: make e2e-full")]
-fn each_mistake_is_reported_and_a_sidecar_without_peers_lets_its_application_start() {
+fn sidecar_setup_mistakes_are_reported_and_a_sidecar_without_peers_lets_its_application_start() {
     with_namespace("sidecars-mistakes", |namespace| {
         let wiki = Wiki::new(namespace, Setup::ByHand);
         let set_up = wiki.page.take("sh", "kubectl apply -f wiki.yaml");

@@ -30,7 +30,7 @@ const GENERATED_SECRET: &str = "secretGenerator:
     any(not(e2e_full), lacks = "history", lacks = "own_cluster", lacks = "injection"),
     ignore = "takes minutes, and needs the history of git and our own cluster, which must inject: make e2e-full"
 )]
-fn a_kustomize_folder_of_the_previous_release_survives_upgrade_rebuild_and_a_new_namespace() {
+fn a_sidecar_patch_saved_by_the_previous_release_works_after_an_upgrade_and_in_a_new_namespace() {
     let release = releases::previous();
     let plugin = release.plugin();
     changing_the_release("sidecars-saved", |namespace| {

@@ -82,7 +82,7 @@ fn an_init_container_after_the_sidecar_and_host_network_are_reported_with_their_
 
 #[test]
 #[cfg_attr(any(not(e2e_full), lacks = "own_cluster"), ignore = "needs our own cluster: make e2e-full")]
-fn pods_cannot_make_the_operator_write_many_or_foreign_config_maps() {
+fn pods_cannot_make_the_operator_create_many_config_maps_or_overwrite_a_users_config_map() {
     alone_with_namespace("sidecars-restored", |namespace| {
         let wiki = with_bind_proxy(namespace);
         let proxies = namespace.proxies("wiki");

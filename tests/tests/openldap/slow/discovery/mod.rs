@@ -53,7 +53,7 @@ fn a_server_whose_dns_record_is_gone_gets_no_new_bind_and_keeps_its_clients_unti
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn an_old_password_fails_once_while_dns_rotates_quiet_servers() {
+fn an_old_password_is_forwarded_once_although_the_srv_record_alternates_between_two_servers() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).section("cache", "firstTTLSeconds: 900").start();
@@ -190,7 +190,7 @@ fn with_affinity_all_proxies_send_a_bind_name_to_the_same_server() {
 
 #[test]
 #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-fn a_change_to_a_mistaken_dns_name_stays_pending_while_the_current_name_is_still_followed() {
+fn a_reload_with_a_wrong_dns_name_stays_pending_and_the_proxy_keeps_using_the_current_name() {
     let site = Site::of(2);
     site.list(&[(0, 0, 1)]);
     let proxy = site.by_srv(CLEAR).start();

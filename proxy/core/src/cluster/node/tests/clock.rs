@@ -5,7 +5,7 @@ use crate::cluster::event::NodeEvent;
 use crate::store::FlushScope;
 
 #[test]
-fn clusters_an_hour_apart_drop_their_failures_when_they_meet() {
+fn clusters_whose_clocks_differ_by_an_hour_drop_their_cached_failures_when_they_connect() {
     let mut network = Network::new();
     network.add("slow", 0);
     network.add("fast", 3_600_000);
@@ -37,7 +37,7 @@ fn flush_all_at_first_member(network: &mut Network) {
 }
 
 #[test]
-fn a_member_that_was_paused_does_not_repeat_an_old_flush() {
+fn a_member_that_was_paused_does_not_repeat_an_old_cache_flush() {
     let mut network = Network::of(3);
     flush_all_at_first_member(&mut network);
     network.beat(120);
@@ -74,7 +74,7 @@ fn start_together_and_send_a_failure() -> Network {
 }
 
 #[test]
-fn a_frozen_joining_member_takes_the_cluster_time_from_a_new_connection() {
+fn a_member_that_was_paused_while_joining_sets_its_clock_from_a_new_connection_not_from_old_messages() {
     let mut network = start_together_and_send_a_failure();
     network.pods.iter_mut().for_each(|pod| pod.now.0 += 8_000);
     let resumed = network.pods[1].now;

@@ -77,7 +77,7 @@ fn cache_entries_dropped_by_a_full_queue_are_resent_regardless_of_which_side_dia
 }
 
 #[test]
-fn resyncing_lost_entries_waits_until_the_cache_comparison_with_an_unresponsive_member_is_abandoned() {
+fn lost_cache_entries_are_resent_only_after_the_sync_with_an_unresponsive_member_has_ended() {
     let mut network = Network::of(3);
     lose_a_failure(&mut network);
     let link_to = |name: &str| network.pods[0].node.members().find(|it| &*it.name == name).unwrap().dialled.unwrap();

@@ -116,7 +116,7 @@ fn passes_from_0_to_2(network: &Network) -> Credential {
 }
 
 #[test]
-fn after_a_coordinator_times_out_a_member_coordinates_the_name_itself_until_the_next_one_responds() {
+fn after_a_coordinator_times_out_a_member_coordinates_the_bind_itself_until_the_successor_responds() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     network.cut(0, 1);
@@ -132,7 +132,7 @@ fn after_a_coordinator_times_out_a_member_coordinates_the_name_itself_until_the_
 }
 
 #[test]
-fn waiting_binds_share_one_attempt_after_their_coordinator_dies() {
+fn identical_waiting_binds_are_forwarded_only_once_after_their_coordinating_member_dies() {
     let mut network = Network::of(3);
     let credential = passes_from_0_to_2(&network);
     let _dies = network.lead(0, &credential);

@@ -30,7 +30,7 @@ impl Network {
 }
 
 #[test]
-fn a_restored_failure_never_survives_a_flush_regardless_of_the_host_clock() {
+fn a_failure_restored_from_disk_never_survives_a_cache_flush_regardless_of_the_host_clock() {
     for set_by in [-3_600_000, -20_000, -2_000, 0, 2_000, 20_000, 3_600_000] {
         let mut network = Network::of(1);
         network.fails(0, "cn=alice", "new");
@@ -64,7 +64,7 @@ fn failures_are_not_restored_once_other_members_may_have_forgotten_a_flush() {
 }
 
 #[test]
-fn all_restored_known_good_passwords_are_shared_even_those_that_anti_entropy_omits() {
+fn all_known_good_passwords_restored_from_disk_are_sent_to_other_members_even_if_there_are_thousands() {
     const NAMES: usize = 8_500;
     let mut single = Network::of(1);
     let logins: Vec<_> = (0..NAMES).map(|number| single.credential(&format!("cn=user{number}"), "right")).collect();
