@@ -22,11 +22,11 @@ const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
 /// Alerts whose cause cannot be produced in this cluster, or not within a test's time; `tests/tests/alerts` tests them
 /// with made-up series.
 const LEFT_OUT: [(&str, &str); 18] = [
-    ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `sick` shows its gauge"),
+    ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `degraded` shows its gauge"),
     ("BindProxyUpstreamDistrusted", "needs a password backend that fails; the suite `openldap` shows its gauge"),
     (
         "BindProxyUpstreamCertificateExpiring",
-        "needs a directory whose certificate ends; the suite `sick` shows its gauge",
+        "needs a directory whose certificate ends; the suite `degraded` shows its gauge",
     ),
     ("BindProxyEndpointsDown", "needs a dead server that stays in DNS, and a Service drops its dead pods"),
     ("BindProxyReplicasMismatch", "asks kube-state-metrics, which is not installed here"),
