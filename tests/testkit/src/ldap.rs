@@ -115,7 +115,7 @@ impl Endpoint {
 
     /// Connects, with TLS if the endpoint has it.
     pub fn try_connect(&self) -> io::Result<Connection> {
-        let socket = Socket::open(&self.address)?;
+        let socket = Socket::open(&self.address, if self.is_serial { 4 * TIMEOUT } else { TIMEOUT })?;
         match self.security {
             Security::Clear => Ok(Connection::over(Stream::Clear(socket))),
             Security::Ldaps => self.handshake(socket),
@@ -176,20 +176,21 @@ enum Socket {
     Unix(UnixStream),
 }
 
-/// Connects within [`TIMEOUT`], in short attempts. A busy Samba drops the SYN when its backlog is full, and the kernel
+/// Connects within `limit`, in short attempts. A busy Samba drops the SYN when its backlog is full, and the kernel
 /// alone would repeat it only four times.
-fn connect_to_busy(address: &SocketAddr) -> io::Result<TcpStream> {
-    const ATTEMPTS: u32 = 15;
-    let attempt = || TcpStream::connect_timeout(address, TIMEOUT / ATTEMPTS);
+fn connect_to_busy(address: &SocketAddr, limit: Duration) -> io::Result<TcpStream> {
+    const ATTEMPT: Duration = Duration::from_secs(2);
+    let attempts = limit.as_secs() / ATTEMPT.as_secs();
+    let attempt = || TcpStream::connect_timeout(address, ATTEMPT);
     let is_answered = |result: &io::Result<_>| !matches!(result, Err(error) if error.kind() == io::ErrorKind::TimedOut);
-    (1..ATTEMPTS).map(|_| attempt()).find(is_answered).unwrap_or_else(attempt)
+    (1..attempts).map(|_| attempt()).find(is_answered).unwrap_or_else(attempt)
 }
 
 impl Socket {
-    fn open(address: &Address) -> io::Result<Self> {
+    fn open(address: &Address, connect_limit: Duration) -> io::Result<Self> {
         match address {
             Address::Tcp(address) => {
-                let stream = connect_to_busy(address)?;
+                let stream = connect_to_busy(address, connect_limit)?;
                 stream.set_nodelay(true)?;
                 stream.set_read_timeout(Some(TIMEOUT))?;
                 Ok(Self::Tcp(stream))
