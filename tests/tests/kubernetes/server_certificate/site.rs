@@ -99,6 +99,8 @@ impl<'a> Site<'a> {
             let mut tcpdump = Command::new("nsenter");
             tcpdump.args(["--net", "--target", &pod.process().as_raw_nonzero().to_string()]);
             tcpdump.args(["tcpdump", "-A", "-l", "-n", "--immediate-mode", "-i", "eth0"]);
+            // In immediate mode, the default buffer holds only a few packets, and a busy machine would drop the others.
+            tcpdump.args(["--snapshot-length=65535", "--buffer-size=65536"]);
             let mut capture = Process::start("tcpdump", &mut tcpdump, log);
             capture.wait_until("listen", PATIENCE, || read(log).contains("listening on"));
             captures.push(capture);
