@@ -159,6 +159,11 @@ fn declaring_a_crashed_member_dead_triggers_no_cache_comparison_with_its_replace
 }
 
 #[test]
+fn a_member_that_freezes_during_shutdown_leaves_the_cluster_after_it_resumes() {
+    run_with_state_files(20_270_105_065_925, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

@@ -154,10 +154,16 @@ impl World {
             }
             Input::Leave => {
                 process.leaving = true;
+                process.leave_deadline = self.now + 4 * SECOND;
                 self.note(|| format!("run {run} (node {slot}): leaves"));
                 self.disturb_all(slot);
                 self.tell_node(slot, NodeEvent::Leave);
                 self.later(slot, 4 * SECOND, Input::Overdue);
+                Ok(())
+            }
+            Input::Overdue if self.now < process.leave_deadline => {
+                let left = process.leave_deadline - self.now;
+                self.later(slot, left, Input::Overdue);
                 Ok(())
             }
             Input::Overdue => Err(format!("node {slot} never gets away")),

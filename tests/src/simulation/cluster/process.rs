@@ -76,6 +76,8 @@ pub(super) struct Process {
     /// The processes from which this process has received part of a cache snapshot.
     pub(super) copied_from: Vec<u32>,
     pub(super) leaving: bool,
+    /// The time by which a leaving process must have left. It has 4 seconds in which it is not frozen.
+    pub(super) leave_deadline: Micros,
     pub(super) hung: bool,
     /// The inputs that arrived while the process hung.
     pub(super) late: Vec<Input>,
@@ -131,6 +133,7 @@ impl Process {
             joined: false,
             copied_from: Vec::new(),
             leaving: false,
+            leave_deadline: 0,
             hung: false,
             late: Vec::new(),
             flush_due: false,

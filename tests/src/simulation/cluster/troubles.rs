@@ -201,6 +201,7 @@ impl World {
             return Ok(());
         };
         process.hung = false;
+        process.leave_deadline += hung_for;
         let late = std::mem::take(&mut process.late);
         let is_joining = !process.joined;
         if is_joining && self.processes.iter().flatten().all(|other| !other.joined) {
