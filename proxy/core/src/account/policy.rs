@@ -182,7 +182,11 @@ impl Policies {
 
     /// Like [`Self::lower`], but keeps the `expected` threshold, and only suspects the lower one of `policy`.
     pub(super) fn suspect(&mut self, dn: Option<&str>, policy: LockoutPolicy, expected: Option<u32>) {
-        self.lower(dn, LockoutPolicy { max_failures: expected.unwrap_or(policy.max_failures), ..policy });
+        /// For accounts whose known policy never locks. Throttling without any threshold would have no guess limit, and
+        /// an attacker could test passwords without end.
+        const LENIENT_THRESHOLD: u32 = 20;
+        let max_failures = expected.unwrap_or(LENIENT_THRESHOLD.max(policy.max_failures));
+        self.lower(dn, LockoutPolicy { max_failures, ..policy });
         let suspected = self.suspected_thresholds.entry(dn.map(folded)).or_insert(policy.max_failures);
         *suspected = policy.max_failures.min(*suspected);
     }

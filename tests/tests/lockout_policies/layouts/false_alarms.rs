@@ -82,8 +82,16 @@ fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_does_not_keep_other_user
     let two_typos = site.slapd.add_user("two-typos", "right");
     running.guess(&two_typos, 2);
     assert_eq!(login(&proxy, &two_typos, "right"), INVALID_CREDENTIALS);
-    sleep(Duration::from_millis(1_100));
     assert_eq!(login(&proxy, &two_typos, "right"), SUCCESS);
+
+    // A job sets the same password again, which makes it stale.
+    sleep(Duration::from_secs(1));
+    front::replace(&mut site.slapd.admin(), &one_typo, &[("userPassword", "right")]);
+    sleep(Duration::from_secs(3));
+    for typo in ["first", "second"] {
+        assert_eq!(login(&proxy, &one_typo, typo), INVALID_CREDENTIALS);
+    }
+    assert!((0..2).any(|_| login(&proxy, &one_typo, "right") == SUCCESS));
 }
 
 #[test]

@@ -51,8 +51,6 @@ pub(super) enum AttemptsLeft {
     SpentElsewhere,
     /// The members have themselves forwarded as many failures as the failure budget allows.
     SpentByProxy,
-    /// The failure budget has room, but another account was locked at the next failure count.
-    MayLockEarly,
 }
 
 impl Budget<'_> {
@@ -78,21 +76,14 @@ impl Budget<'_> {
         self.count.policy.budget(self.reserve)
     }
 
-    pub(super) fn left(&self) -> AttemptsLeft {
-        match self.left_by_policy() {
-            AttemptsLeft::Free | AttemptsLeft::OneForUser if self.may_lock_early() => AttemptsLeft::MayLockEarly,
-            left => left,
-        }
-    }
-
-    /// Returns true if the next failure reaches the suspected threshold, but not that of the known policy.
-    fn may_lock_early(&self) -> bool {
+    /// Returns true if the next failure reaches the suspected threshold, and this password has not been throttled yet.
+    pub(super) fn is_first_try_at_suspected_threshold(&self, password: PasswordTags) -> bool {
         let Some(threshold) = self.count.state.and_then(|state| state.suspected_threshold) else { return false };
         let spent = self.count.spent();
-        spent.saturating_add(1) >= threshold && !self.is_harmless(spent) && !self.would_lock()
+        spent.saturating_add(1) >= threshold && !self.is_harmless(spent) && self.count.record.held(password).is_none()
     }
 
-    fn left_by_policy(&self) -> AttemptsLeft {
+    pub(super) fn left(&self) -> AttemptsLeft {
         let spent = self.count.spent();
         if self.is_harmless(spent) || spent.saturating_add(1) < self.size() || self.leaves_attempt_of_change(spent) {
             return AttemptsLeft::Free;

@@ -113,6 +113,19 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
 
 /// Decides whether a password of this class is forwarded. `source` stands for the client's address.
 pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
+    match (rule_by_policy(class, evidence, source, guard), class, guard) {
+        // Another account was locked at the next failure count. If that was a coincidence, the user loses one try. If a
+        // hidden policy did it, an attacker who sends each guess once locks no further account.
+        (Ruling::Send, PasswordClass::Stale | PasswordClass::Unknown, Guard::SoftLockout(budget))
+            if budget.is_first_try_at_suspected_threshold(evidence.password) =>
+        {
+            Ruling::Refuse(Reason::NotRepeated)
+        }
+        (ruling, _, _) => ruling,
+    }
+}
+
+fn rule_by_policy(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
     let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
     let password = evidence.password;
     match (class, guard) {
@@ -155,8 +168,6 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
             // before the proxies restarted. Without the proxy, the user's login would now reset the failure count, so
             // the user gets an attempt. The first try looks like a guess, but the second does not.
             AttemptsLeft::SpentElsewhere => send_if(budget.is_repeated(password), Reason::NotRepeated),
-            // If the suspicion is false, the user loses one try. If it is true, guesses still lock no account.
-            AttemptsLeft::MayLockEarly => send_if(budget.is_repeated(password), Reason::NotRepeated),
             AttemptsLeft::SpentByProxy => Ruling::Refuse(Reason::BudgetSpent),
         },
     }
