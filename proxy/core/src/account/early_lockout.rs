@@ -31,8 +31,8 @@ pub struct EarlyLockout {
     pub(super) policy_dn: Option<String>,
     /// A policy that would explain the lockout.
     pub(super) policy: LockoutPolicy,
-    /// The threshold of the account's known policy, if that locks at all.
-    pub(super) expected_threshold: Option<u32>,
+    /// The account's known policy, if that locks at all.
+    pub(super) expected: Option<LockoutPolicy>,
     /// True if a policy without `pwdLockout` may have written the lock, in which case slapd ignores it.
     pub(super) may_be_ignored: bool,
     pub(super) policies_changed: PolicyChange,
@@ -96,7 +96,7 @@ impl EarlyLockout {
         Some(Self {
             policy_dn: reference.dn().map(str::to_owned),
             policy,
-            expected_threshold: assumed.map(|it| it.max_failures),
+            expected: assumed,
             may_be_ignored: lock.may_be_ignored(policies) || policies.is_known_to_be_hidden(reference),
             policies_changed: policies.last_change,
             lock,

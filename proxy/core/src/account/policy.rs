@@ -180,13 +180,13 @@ impl Policies {
         *observed = observed.strictest(Lockout::After(policy));
     }
 
-    /// Like [`Self::lower`], but keeps the `expected` threshold, and only suspects the lower one of `policy`.
-    pub(super) fn suspect(&mut self, dn: Option<&str>, policy: LockoutPolicy, expected: Option<u32>) {
+    /// Like [`Self::lower`], but keeps the `expected` policy, and only suspects the lower threshold of `policy`.
+    pub(super) fn suspect(&mut self, dn: Option<&str>, policy: LockoutPolicy, expected: Option<LockoutPolicy>) {
         /// For accounts whose known policy never locks. Throttling without any threshold would have no guess limit, and
         /// an attacker could test passwords without end.
         const LENIENT_THRESHOLD: u32 = 20;
-        let max_failures = expected.unwrap_or(LENIENT_THRESHOLD.max(policy.max_failures));
-        self.lower(dn, LockoutPolicy { max_failures, ..policy });
+        let lenient = LockoutPolicy { max_failures: LENIENT_THRESHOLD.max(policy.max_failures), ..policy };
+        self.lower(dn, expected.unwrap_or(lenient));
         let suspected = self.suspected_thresholds.entry(dn.map(folded)).or_insert(policy.max_failures);
         *suspected = policy.max_failures.min(*suspected);
     }

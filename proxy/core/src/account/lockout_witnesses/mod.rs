@@ -175,7 +175,7 @@ impl EarlyLockouts {
             if self.is_repeated(lockout) {
                 directory.policies.lower(lockout.policy_dn.as_deref(), lockout.policy);
             } else if lockout.policy.max_failures >= LOWEST_SUSPECTED_THRESHOLD {
-                directory.policies.suspect(lockout.policy_dn.as_deref(), lockout.policy, lockout.expected_threshold);
+                directory.policies.suspect(lockout.policy_dn.as_deref(), lockout.policy, lockout.expected);
             } else {
                 continue;
             }

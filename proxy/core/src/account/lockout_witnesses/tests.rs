@@ -1,3 +1,5 @@
+use std::time::Duration;
+
 use bindproxy_codec::search::Entry;
 
 use super::*;
@@ -109,6 +111,30 @@ fn the_assumed_threshold_is_lowered_only_after_a_second_account_is_locked_earlie
     assert_eq!(thresholds(&mut lockouts), (9, Some(3)), "the same account again");
     watch(&mut lockouts, &lax, "uid=bob", 3);
     assert_eq!(thresholds(&mut lockouts), (3, None));
+}
+
+#[test]
+fn the_failure_window_is_extended_only_after_a_second_account_is_locked_by_older_failures() {
+    let mut hourly = directory("TRUE", "9", CHANGED);
+    let settings: [(&str, &[&str]); 4] = [
+        ("pwdLockout", &["TRUE"]),
+        ("pwdMaxFailure", &["9"]),
+        ("pwdFailureCountInterval", &["3600"]),
+        ("modifyTimestamp", &[CHANGED]),
+    ];
+    read::add_policy(&mut hourly, "cn=visible", Some(&entry("cn=visible", &settings)));
+    default_policy::resolve(&mut hourly, &[]);
+    let failures = ["20261216190000.100000Z", SLOW[1], SLOW[2]];
+    let mut lockouts = EarlyLockouts::default();
+    let windows = ["uid=alice", "uid=bob"].map(|dn| {
+        let before = state(&hourly, &failures[..2], &[], &[]);
+        note(&mut lockouts, Some(&before), &AccountState { dn: dn.into(), ..locked(&hourly, &failures) });
+        let mut directory = hourly.clone();
+        lockouts.apply("server", &mut directory);
+        assert!(directory.gaps.contains(&UnprotectedReason::EarlyLockout));
+        state(&directory, &[], &[], &[]).policy.limits().unwrap().window
+    });
+    assert_eq!(windows, [Some(Duration::from_secs(3600)), None]);
 }
 
 #[test]
