@@ -366,6 +366,7 @@ pub(crate) mod tests {
             failures: Some(failures),
             policy: AccountPolicy::Own(Lockout::After(policy)),
             gap: None,
+            stored_lock_time: None,
             early_lockout: None,
             suspected_threshold: None,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),

@@ -6,7 +6,7 @@ use bindproxy_codec::search::{Entry, Filter, Search};
 use bindproxy_status::UnprotectedReason;
 
 use super::directory::Directory;
-use super::early_lockout::EarlyLockout;
+use super::early_lockout::{EarlyLockout, LOCKED_SINCE};
 use super::kind::Kind;
 use super::lockout::AccountPolicy;
 use super::policy::{self, AppliedPolicy, PasswordPolicy, PolicyReference};
@@ -264,6 +264,7 @@ pub fn reading(
         expired_password,
         policy: policy.enforced,
         gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled),
+        stored_lock_time: visible.time(LOCKED_SINCE),
         early_lockout: early_lockout.flatten().map(Arc::new),
         suspected_threshold: policies.suspected_threshold_for(reference),
         directory: kind,

@@ -79,6 +79,8 @@ pub struct AccountState {
     pub policy: AccountPolicy,
     /// The most serious thing that is hidden or unknown about the account.
     pub gap: Option<UnprotectedReason>,
+    /// The time in OpenLDAP's lock attribute, even if slapd ignores that lock.
+    pub stored_lock_time: Option<DirectoryTime>,
     /// Set if the entry seems to have been locked sooner than `policy` allows.
     pub early_lockout: Option<Arc<EarlyLockout>>,
     /// The failure count at which one other account was locked, although `policy` allows more.

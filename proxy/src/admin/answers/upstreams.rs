@@ -82,7 +82,7 @@ fn idle_soft_lockout(targets: &Targets) -> Option<String> {
     let mut directories = targets.iter().filter_map(|target| service_account.directory(&target.name));
     directories.any(|directory| directory.may_lock_unseen()).then(|| {
         "soft lockout has no threshold to follow: no visible policy locks accounts, but a hidden one or a password \
-         backend may; set lockoutPolicy, with maxFailures: 0 if nothing does"
+         backend may; set lockoutPolicy, with 0 for maxFailures, windowSeconds, and lockoutSeconds if nothing does"
             .to_owned()
     })
 }

@@ -107,6 +107,23 @@ fn a_default_policy_with_pwd_lockout_false_is_reported_as_never_locking_accounts
 }
 
 #[test]
+fn a_manual_lock_that_slapd_ignores_causes_no_false_alarm_if_a_bind_fails_in_the_same_second() {
+    let site = Site::start(|_| Settings::default());
+    front::replace(&mut site.slapd.admin(), POLICY, &[("pwdLockout", "FALSE"), ("pwdMaxFailure", "9")]);
+    front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", POLICY)]);
+    let running = site.play("ignored manual lock", |it| it.expected = Expected::Reason("NoLockout"));
+    let dn = Slapd::dn("ann");
+    running.guess(&dn, 2);
+    let lock_time = time_after(2);
+    front::replace(&mut site.slapd.admin(), &dn, &[("pwdAccountLockedTime", &lock_time)]);
+    while time_after(0) < lock_time {
+        sleep(Duration::from_millis(10));
+    }
+    assert_eq!(login(&running.init.endpoint(), &dn, "another guess"), INVALID_CREDENTIALS);
+    running.assert_stays("NoLockout");
+}
+
+#[test]
 fn hidden_attributes_are_reported_only_within_the_base_dns_and_after_a_login() {
     let hidden = "to filter=(sn=hidden) attrs=pwdFailureTime,pwdAccountLockedTime,pwdChangedTime by * none";
     let access = vec![hidden.to_owned(), "to * by * read".to_owned()];

@@ -25,6 +25,7 @@ const LOWEST_SUSPECTED_THRESHOLD: u32 = 3;
 pub struct BeforeRejection {
     last_failure: Option<DirectoryTime>,
     was_locked: bool,
+    stored_lock_time: Option<DirectoryTime>,
 }
 
 /// An account that a forwarded bind has locked, according to the reads around that bind.
@@ -45,14 +46,18 @@ pub struct EarlyLockouts(Vec<LockoutWitness>);
 
 impl BeforeRejection {
     pub fn of(state: &AccountState) -> Self {
-        Self { last_failure: state.last_failure, was_locked: state.lock.is_in_force() || state.early_lockout.is_some() }
+        let was_locked = state.lock.is_in_force() || state.early_lockout.is_some();
+        Self { last_failure: state.last_failure, was_locked, stored_lock_time: state.stored_lock_time }
     }
 
     /// Returns true if the account was not locked before, has lost no failures, and has gained only this one. With an
     /// additional failure, the lock may have been replicated from a server that has counted more.
     fn has_locked(self, lockout: &EarlyLockout) -> bool {
         let lock = &lockout.lock;
-        !self.was_locked
+        // slapd keeps counting failures under a lock that it ignores, so one may get the same timestamp as a manual lock.
+        let is_new = self.stored_lock_time.is_none_or(|time| time.unix_seconds() < lock.last.unix_seconds());
+        is_new
+            && !self.was_locked
             && lock.count_after(self.last_failure) == 1
             && self.last_failure.is_none_or(|last| lock.first <= last)
     }

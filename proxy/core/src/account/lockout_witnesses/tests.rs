@@ -75,6 +75,16 @@ fn the_assumed_lockout_threshold_is_lowered_only_if_a_forwarded_bind_alone_cause
     }
 }
 
+#[test]
+fn a_lock_that_the_entry_had_before_the_bind_is_not_an_early_lockout() {
+    let ignoring = directory("FALSE", "9", CHANGED);
+    for (lock_before, expected) in [(LOCKED, None), ("20261217185000Z", Some(3))] {
+        let mut lockouts = EarlyLockouts::default();
+        note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[lock_before], &[])), &locked(&ignoring, &SLOW));
+        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), expected, "{lock_before}");
+    }
+}
+
 /// Notes that a forwarded bind has locked `dn` with this number of failures.
 fn watch(lockouts: &mut EarlyLockouts, directory: &Directory, dn: &str, failures: usize) {
     let failures = &SLOW[SLOW.len() - failures..];

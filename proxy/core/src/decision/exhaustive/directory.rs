@@ -172,6 +172,7 @@ impl ModelDirectory {
             status: AccountStatus::Usable,
             policy: AccountPolicy::Own(lockout),
             gap: None,
+            stored_lock_time: None,
             early_lockout: None,
             suspected_threshold: None,
             directory: self.kind,
