@@ -6,7 +6,7 @@
 # `make dockerfile` does both, with Docker or buildah, and runs the demo from the result.
 
 # The version is that of rust-toolchain.toml. Another image must be based on Debian too, for its licence files.
-ARG RUST_IMAGE=rust:1.95.0-bookworm
+ARG RUST_IMAGE=rust:1.100.1-bookworm
 FROM ${RUST_IMAGE} AS build
 # For licenses.sh.
 RUN apt-get update && apt-get install -y --no-install-recommends git jq

@@ -36,6 +36,8 @@ build() {
   mkdir "$work/source"
   # The releases share their compiled dependencies. With the times of the commit, cargo would share their own crates too.
   git -C "$repository" archive "$commit" | tar --extract --touch --directory "$work/source"
+  # One toolchain builds everything, so that the tests do not need to download another.
+  cp "$repository/rust-toolchain.toml" "$work/source"
   (
     cd "$work/source"
     unset CARGO_ENCODED_RUSTFLAGS

@@ -28,9 +28,9 @@ pub fn plugin() -> PathBuf {
 }
 
 fn current(name: &str) -> PathBuf {
-    // The path of a test binary looks like target/debug/deps/suite-0123456789abcdef.
     let test = std::env::current_exe().expect("the path of this test");
-    let folder = test.parent().and_then(Path::parent).expect("a test lies in target/PROFILE/deps");
+    let builds = test.ancestors().find(|folder| folder.ends_with("build"));
+    let folder = builds.and_then(Path::parent).expect("a test lies below target/PROFILE/build");
     let program = folder.join(name);
     let Some(cargo) = std::env::var_os("CARGO") else {
         // The test binary was started without Cargo, perhaps on a machine without Rust, so the program cannot be built

@@ -145,7 +145,7 @@ mod slow {
         let (answers, mut answered) = mpsc::unbounded_channel();
         // Keep sending pings. Otherwise the real member under test would close the connection for being silent.
         let pinging = tokio::spawn(async move {
-            for number in 0.. {
+            for number in 0..u64::MAX {
                 send(&mut writing, &Message::Ping { now: Tick(1), number }).await;
                 if let Ok(answer) = tokio::time::timeout(Duration::from_millis(500), answered.recv()).await {
                     send(&mut writing, &answer.unwrap()).await;

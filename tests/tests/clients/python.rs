@@ -11,16 +11,14 @@ use bindproxy_tests::slapd::{PEOPLE, Slapd};
 use bindproxy_tests::wait::Stopwatch;
 use bindproxy_tests::{packages, process};
 
-const PACKAGES: [&str; 4] = ["python-ldap==3.4.8", "ldap3==2.9.1", "pgldapsync==1.0.0", "psycopg2-binary==2.9.10"];
+const PACKAGES: [&str; 4] = ["python-ldap==3.4.8", "ldap3==2.9.1", "pgldapsync==1.0.0", "psycopg2-binary==2.9.13"];
 
 /// The interpreter of a virtual environment with these packages, kept in `target/` from run to run.
 pub(crate) fn interpreter() -> &'static Path {
     static INTERPRETER: OnceLock<PathBuf> = OnceLock::new();
     let make = || {
         packages::require(&["/usr/bin/python3", "/usr/include/ldap.h", "/usr/include/sasl/sasl.h"]);
-        let executable = std::env::current_exe().expect("the path of this test");
-        let target = executable.ancestors().nth(3).expect("a test lies in target/PROFILE/deps");
-        let environment = target.join("tests-venv");
+        let environment = Path::new(env!("CARGO_TARGET_TMPDIR")).join("tests-venv");
         let interpreter = environment.join("bin/python");
         // This marker file is written last, and lists the packages that were installed.
         let marker = environment.join("installed");

@@ -155,7 +155,7 @@ fn a_syslog_server_with_tls_that_restarts_misses_no_event() {
         // connection closed.
         let mut current = connection.take().unwrap_or_else(|| accept(&syslog, &identity));
         assert_eq!(audited_name(&mut current), name);
-        connection = Some(current).filter(|_| name != "siem-second");
+        connection = (name != "siem-second").then_some(current);
     }
 }
 

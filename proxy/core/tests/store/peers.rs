@@ -18,10 +18,10 @@ const SECOND: Duration = Duration::from_secs(1);
 fn random_bytes(number: u64, kind: u8) -> [u8; 16] {
     let mut bytes = [0; 16];
     let mut bits = number.wrapping_add(u64::from(kind) << 56);
-    for part in bytes.chunks_exact_mut(8) {
+    for part in bytes.as_chunks_mut().0 {
         bits = (bits ^ bits >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9).wrapping_add(0x9E37_79B9_7F4A_7C15);
         bits ^= bits >> 27;
-        part.copy_from_slice(&bits.to_le_bytes());
+        *part = bits.to_le_bytes();
     }
     bytes
 }

@@ -15,7 +15,7 @@ use crate::{audit, config};
 const ALICE: &str = "uid=alice,dc=corp";
 
 fn record(request: Request, identity: Identity, ending: Ending) -> AccessRecord {
-    let address = Some([10, 20, 4, 17].into()).filter(|_| identity != Identity::Unknown);
+    let address = (identity != Identity::Unknown).then(|| [10, 20, 4, 17].into());
     let (port, has_tls) = (address.map(|_| 40_000), address.map(|_| true));
     let connection = Connection { id: "7".into(), address, port, listener: "ldap".into(), has_tls };
     AccessRecord {

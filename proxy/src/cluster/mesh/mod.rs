@@ -201,8 +201,8 @@ impl Mesh {
     }
 
     /// Queues an event for the node. Waits while the queue is full.
-    pub(super) async fn report(&self, event: NodeEvent) -> Result<(), mpsc::error::SendError<NodeEvent>> {
-        self.events.send(event).await
+    pub(super) async fn report(&self, event: NodeEvent) -> Result<(), mpsc::error::SendError<()>> {
+        self.events.reserve().await.map(|permit| permit.send(event))
     }
 
     /// Takes the addresses that discovery found.

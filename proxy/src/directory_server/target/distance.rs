@@ -64,7 +64,7 @@ impl Slowness {
     fn note(&self, taken: Duration) {
         let next =
             |slow: u8| if taken < MIN_FAR_LATENCY { Some(FAST) } else { (slow < MIN_SLOW_ANSWERS).then(|| slow + 1) };
-        let _ = self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+        let _ = self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, next);
     }
 }
 

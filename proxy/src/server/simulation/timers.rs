@@ -181,11 +181,8 @@ fn a_partly_replicated_standby_causes_no_rejection_of_a_correct_password_while_t
 fn an_old_password_is_tried_only_once_by_all_members_at_a_standby_that_hides_its_entries() {
     simulate(Site { members: 3, ..Site::of(&[Own; 2]) }.after(CloseToAnonymous(1)), async |run| {
         stall_primary(run).await;
-        for member in 0..3 {
-            assert_eq!(
-                run.members[member].connect().bind("uid=phone", OLD).await,
-                Response::Error(INVALID_CREDENTIALS)
-            );
+        for member in &run.members {
+            assert_eq!(member.connect().bind("uid=phone", OLD).await, Response::Error(INVALID_CREDENTIALS));
             pass(1).await;
         }
         assert_eq!(
@@ -333,7 +330,7 @@ fn the_listener_reopens_when_only_the_last_of_a_servers_many_addresses_recovers(
 fn the_listener_stays_open_while_a_server_at_its_connection_limit_serves_an_existing_connection() {
     for (has_health_checks, stays_connected) in [(true, false), (true, true), (false, true)] {
         simulate(Site { has_health_checks, ..Site::of(&[Own]) }, async |run| {
-            let _client = Some(log_in(run, 0, 0).await).filter(|_| stays_connected);
+            let _client = stays_connected.then_some(log_in(run, 0, 0).await);
             pass(if stays_connected { 40 } else { 1 }).await;
             run.directory.is_full.set(true);
             let response = run.members[0].connect().find_user().await;

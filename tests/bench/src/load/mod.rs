@@ -158,7 +158,7 @@ impl Shared {
     /// Takes one of the `--operations`; false when none is left.
     fn take(&self) -> bool {
         let Some(left) = &self.left else { return true };
-        left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
+        left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok()
     }
 
     fn name(&self, user: u64) -> String {

@@ -1,8 +1,8 @@
 module bindproxy.io/tests/definitions
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/cert-manager/cert-manager v1.21.2
-	github.com/prometheus-operator/prometheus-operator v0.94.1
+	github.com/cert-manager/cert-manager v1.22.0
+	github.com/prometheus-operator/prometheus-operator v0.96.0
 )
