@@ -258,13 +258,14 @@ bench: ## run all benchmarks against comparable software, print a table, and wri
 FUZZ_SECONDS ?= 60
 FUZZ_TARGETS ?= $(notdir $(basename $(wildcard proxy/fuzz/fuzz_targets/*.rs)))
 # New inputs go to target/fuzz; the committed corpus only grows by hand.
+# RUSTC_BOOTSTRAP enables the sanitizer in the pinned compiler, because an installed nightly may be too old.
 fuzz: ## run each fuzz target for FUZZ_SECONDS=60 seconds (FUZZ_TARGETS="frame bind_request" selects targets)
 	@test -n "$(FUZZ_TARGETS)" || { echo "no fuzz target in proxy/fuzz/fuzz_targets" >&2; exit 1; }
 	@$(TELL_TIMES); \
 	.ci/need cargo cc cargo-fuzz; \
 	for target in $(FUZZ_TARGETS); do \
 	  mkdir -p target/fuzz/$$target proxy/fuzz/corpus/$$target; \
-	  $(TIMED) "$$target" cargo +nightly fuzz run --fuzz-dir proxy/fuzz $$target target/fuzz/$$target proxy/fuzz/corpus/$$target \
+	  RUSTC_BOOTSTRAP=1 $(TIMED) "$$target" cargo fuzz run --fuzz-dir proxy/fuzz $$target target/fuzz/$$target proxy/fuzz/corpus/$$target \
 	    -- -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1; \
 	done
 
