@@ -131,6 +131,11 @@ fn a_password_that_logged_in_without_an_account_read_is_not_assumed_correct_afte
 }
 
 #[test]
+fn a_login_at_a_lagging_replica_does_not_make_a_password_from_before_the_change_known_good() {
+    run(20_270_108_037_276, None).unwrap();
+}
+
+#[test]
 fn a_former_password_is_not_assumed_correct_while_its_account_cannot_be_read() {
     run(20_261_231_055_758, None).unwrap();
 }

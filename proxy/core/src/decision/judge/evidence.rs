@@ -89,15 +89,18 @@ impl Evidence<'_> {
         self.name.is_latest_login && self.record.failure(self.password).is_none()
     }
 
-    /// Returns true if the password's last login may have come before the last password change. It compares their
-    /// times, because that login has no password version. `recorded_at` is its time in the account's record, if it is
-    /// there.
+    /// Returns true if the password may be from before the last password change. It compares times, because its login
+    /// has no password version. `recorded_at` is the time of that login in the account's record, if it is there.
     ///
     /// A phone may log in while the account cannot be read, and needs no read after that. Without a version to compare,
-    /// its password would stay known-good through a change, and be sent although its failure locks the account.
+    /// its password would stay known-good through a change, and be sent although its failure locks the account. If the
+    /// password clearly worked before the change, a later login proves nothing, because the replica that accepted it
+    /// may have lacked the change.
     fn may_be_older_than_change(&self, recorded_at: Option<Tick>) -> bool {
         let Some(since_change) = self.state.and_then(time_since_change) else { return false };
-        !self.name.has_succeeded_since_change && recorded_at.is_none_or(|at| self.now.since(at) > since_change)
+        let age = recorded_at.map(|at| self.now.since(at));
+        let is_from_before_change = age > Some(since_change + 2 * SETTLING_TIME);
+        is_from_before_change || (!self.name.has_succeeded_since_change && age.is_none_or(|age| age > since_change))
     }
 
     /// Returns true for a password that is no longer known-good, although it is not certain that it was changed.
