@@ -56,6 +56,11 @@ fn an_answer_that_arrives_after_a_key_rotation_counts_under_the_new_key() {
 }
 
 #[test]
+fn a_failure_that_expires_while_it_is_copied_to_the_new_key_is_forwarded_again() {
+    run(20_270_108_020_225, None).unwrap();
+}
+
+#[test]
 fn a_failure_that_was_copied_to_the_new_key_counts_once_toward_a_possible_lockout() {
     run(20_270_105_005_432, None).unwrap();
     run(20_270_105_010_743, None).unwrap();

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use bindproxy_core::decision::step::FlowError;
-use bindproxy_core::store::{Fact, NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
-use bindproxy_core::time::Tick;
+use bindproxy_core::store::{NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
 
 use super::super::super::login::{Pair, password, spelling};
 use super::super::exact_model::{self, SideEffects};
@@ -146,12 +145,9 @@ impl World {
         Ok(EndedAttempt { sent: began, class })
     }
 
-    /// Checks whether a cache lookup with these `effects` was allowed to grant a rejected password an extra attempt.
-    pub(super) fn check_extra_try(&mut self, slot: usize, pair: Pair, effects: &[StoreEffect]) -> Result<(), String> {
+    /// Checks whether a cache lookup was allowed to grant a rejected password an extra attempt.
+    pub(super) fn check_extra_try(&mut self, slot: usize, pair: Pair) -> Result<(), String> {
         let tick = self.tick(slot);
-        if !grants_extra_try(effects, tick) {
-            return Ok(());
-        }
         self.report.extra_tries += 1;
         let (name, only, known) = (Some(pair.0), Some(password(pair)), BTreeMap::new());
         self.model.invalidate(Invalidation {
@@ -241,11 +237,4 @@ impl World {
         }
         Ok(())
     }
-}
-
-/// Returns whether a cache lookup granted a rejected password an extra attempt. That shows as a cached failure that
-/// expires exactly at the time of the lookup.
-pub(super) fn grants_extra_try(effects: &[StoreEffect], now: Tick) -> bool {
-    let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == now);
-    effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact)))
 }

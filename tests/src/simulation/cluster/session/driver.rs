@@ -4,7 +4,7 @@ use bindproxy_core::cluster::coordinators::Coordinator;
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request};
-use bindproxy_core::store::{BindCache, Credential, LdapVersion, Source};
+use bindproxy_core::store::{BindCache, Credential, Fact, LdapVersion, Source, StoreEffect};
 use bindproxy_core::time::Tick;
 
 use super::super::super::login::{Pair, password, spelling, version};
@@ -12,7 +12,6 @@ use super::super::Fault;
 use super::super::plan::Coordination;
 use super::super::process::{Process, Waiter};
 use super::super::world::World;
-use super::checks::grants_extra_try;
 
 pub(super) struct Bind {
     version: LdapVersion,
@@ -36,10 +35,18 @@ pub(super) struct Presented<'a> {
 }
 
 impl Presented<'_> {
-    pub(super) fn begin(&self, out: &mut Output<Waiter>) -> FirstLookup<()> {
+    /// Looks the bind up, and returns whether that granted its rejected password an extra attempt.
+    ///
+    /// An extra attempt shows as a cached failure that expires exactly at the time of the lookup. So does the copy of a
+    /// failure for a new hashing key, if its TTL ends in that millisecond, but that failure had expired before.
+    pub(super) fn begin(&self, out: &mut Output<Waiter>) -> (FirstLookup<()>, bool) {
         let request = self.request();
         let credential = self.cache().hasher().credential(request.version, request.name, request.secret);
-        Flow::begin(self, &credential, Source::local(), Protection::default(), out)
+        let was_live = self.cache().shards().stored_verdict(&credential, self.now).is_some();
+        let begun = Flow::begin(self, &credential, Source::local(), Protection::default(), out);
+        let ends_now = |fact: &Fact| matches!(fact, Fact::Failure(failure) if failure.expires == self.now);
+        let has_ended = out.effects.iter().any(|effect| matches!(effect, StoreEffect::Derived(fact) if ends_now(fact)));
+        (begun, was_live && has_ended)
     }
 }
 
@@ -91,9 +98,9 @@ impl Process {
     pub(in super::super) fn refuses(&self, pair: Pair, now: Tick) -> Option<bool> {
         let (bind, mut out) = (Bind::new(pair), Output::default());
         let driver = Presented { process: self, session: 0, bind: &bind, now, asks_coordinators: false };
-        let FirstLookup::Open(mut flow, _) = driver.begin(&mut out) else { return Some(true) };
+        let (FirstLookup::Open(mut flow, _), is_extra_try) = driver.begin(&mut out) else { return Some(true) };
         flow.abandon(&self.cache, now, &mut out);
-        (!grants_extra_try(&out.effects, now)).then_some(false)
+        (!is_extra_try).then_some(false)
     }
 
     pub(super) fn is_last_good(&self, pair: Pair) -> bool {

@@ -56,10 +56,12 @@ impl World {
             _ => pair,
         });
         let mut out = Output::default();
-        let begun = self.driver(process, id, &bind).begin(&mut out);
+        let (begun, is_extra_try) = self.driver(process, id, &bind).begin(&mut out);
         self.report.presented += 1;
         self.note_at(slot, || format!("session {id} presents {pair:?}"));
-        self.check_extra_try(slot, pair, &out.effects)?;
+        if is_extra_try {
+            self.check_extra_try(slot, pair)?;
+        }
         match begun {
             FirstLookup::Remembered(verdict) | FirstLookup::Blocked(verdict) => {
                 self.publish(slot, out.effects);
