@@ -11,9 +11,11 @@ use bindproxy_core::cluster::message::{AskId, KeyIds, NodeId};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{Conclusion, Credential, Delivery, Release, StoreEffect};
-use bindproxy_help_desk::api::ClusterReport;
+use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding};
+use bindproxy_status::MemberState;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 
 use super::peers::{Awaited, Gathered, Peers};
 use super::pending_updates::PendingUpdates;
@@ -143,6 +145,8 @@ pub struct ClusterHandle {
     joined: watch::Sender<Option<bool>>,
     /// Shown by the admin API.
     report: ArcSwap<ClusterReport>,
+    /// When a report that showed a partition was last replaced.
+    last_partition: Mutex<Option<Instant>>,
     left: AtomicBool,
     metrics: ClusterMetrics,
 }
@@ -176,6 +180,7 @@ impl ClusterHandle {
             tls: ArcSwap::from_pointee(tls),
             joined: watch::Sender::new(None),
             report: ArcSwap::from_pointee(report),
+            last_partition: Mutex::new(None),
             left: AtomicBool::new(false),
             metrics,
         };
@@ -360,7 +365,18 @@ impl ClusterHandle {
     }
 
     pub(super) fn set_report(&self, report: ClusterReport) {
+        // A member is also suspect for a moment while it joins, but it serves no clients then.
+        let is_cut_off = |it: &MemberReport| it.state == MemberState::Suspect && it.standing == MemberStanding::Joined;
+        let earlier = self.report.load();
+        if earlier.joined && earlier.members.iter().any(is_cut_off) {
+            *self.last_partition.lock() = Some(Instant::now());
+        }
         self.report.store(Arc::new(report));
+    }
+
+    /// Returns the time since an earlier report last showed a partition, or `None` if none has.
+    pub fn time_since_partition(&self) -> Option<Duration> {
+        self.last_partition.lock().map(|at| at.elapsed())
     }
 
     pub(super) fn set_joined(&self, complete: bool) {

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
+use bindproxy_core::decision::account_lock::{AccountLock, slices_after_partition, time_until_own_slice};
 use bindproxy_core::decision::step::FlowError;
 use bindproxy_core::store::Source;
 use bindproxy_core::time::Tick;
@@ -49,8 +49,9 @@ impl Gate {
             NoLease::Refused(_) => FlowError::TimedOut,
         })?;
         if let AccountLock::Budget(_) = lock
-            && let Some(report) = self.cluster().and_then(|cluster| cluster.report())
-            && let Some(pause) = pause(&report, self.time.now())
+            && let Some(cluster) = self.cluster()
+            && let Some(report) = cluster.report()
+            && let Some(pause) = pause(&report, cluster.time_since_partition(), self.time.now())
         {
             tokio::time::sleep(pause).await;
         }
@@ -59,18 +60,20 @@ impl Gate {
 }
 
 /// Returns how long this member has to wait for the time slice in which it may try passwords, or `None` if no member is
-/// missing.
+/// missing or has just returned.
 ///
 /// If the network splits the cluster, each part grants the lock by itself, and two members could use up the account's
 /// last attempt at the same moment. They cannot ask each other, but their clocks still agree. So each tries passwords
 /// only in its own slice, in the order of their names.
-fn pause(report: &ClusterReport, now: Tick) -> Option<Duration> {
+fn pause(report: &ClusterReport, since_partition: Option<Duration>, now: Tick) -> Option<Duration> {
     let members = || report.members.iter().filter(|member| member.state != MemberState::Left);
-    if members().all(|member| member.state == MemberState::Alive) {
+    let all = members().count() as u64 + 1;
+    let was_partitioned = since_partition.is_some_and(|time| time < slices_after_partition(all));
+    if !was_partitioned && members().all(|member| member.state == MemberState::Alive) {
         return None;
     }
     let own = members().filter(|member| member.name < report.node).count() as u64;
-    Some(time_until_own_slice(own, members().count() as u64 + 1, now))
+    Some(time_until_own_slice(own, all, now))
 }
 
 #[cfg(test)]
@@ -110,7 +113,7 @@ mod tests {
             for name in names {
                 let others: Vec<_> =
                     names.iter().filter(|other| **other != name).map(|other| (*other, MemberState::Suspect)).collect();
-                let pause = pause(&report(name, &others), Tick(now)).expect("members are missing");
+                let pause = pause(&report(name, &others), None, Tick(now)).expect("members are missing");
                 assert!(pause < SLICE * 3);
                 trying.push(now + pause.as_millis() as u64);
             }
@@ -122,7 +125,14 @@ mod tests {
     #[test]
     fn members_take_turns_at_trying_passwords_only_while_a_member_is_missing() {
         let others = [("b", MemberState::Alive), ("c", MemberState::Left)];
-        assert_eq!(pause(&report("a", &others), Tick(77)), None);
-        assert_eq!(pause(&report("a", &[]), Tick(77)), None);
+        assert_eq!(pause(&report("a", &others), None, Tick(77)), None);
+        assert_eq!(pause(&report("a", &[]), None, Tick(77)), None);
+    }
+
+    #[test]
+    fn members_keep_taking_turns_until_the_binds_that_waited_during_a_partition_have_been_sent() {
+        let whole = report("b", &[("a", MemberState::Alive), ("c", MemberState::Alive)]);
+        let pauses = [0, 399, 400].map(|since| pause(&whole, Some(Duration::from_millis(since)), Tick(0)));
+        assert_eq!(pauses, [Some(SLICE), Some(SLICE), None]);
     }
 }

@@ -88,6 +88,11 @@ fn the_simulation_keeps_the_binds_of_a_member_serialized_when_a_partition_ends()
 }
 
 #[test]
+fn a_guess_that_waits_for_its_time_slice_when_a_partition_ends_is_not_sent_together_with_another() {
+    run(20_270_108_040_638, None).unwrap();
+}
+
+#[test]
 fn explain_knows_of_failures_whose_passwords_were_repeated_during_the_lockout() {
     run(20_261_230_844_781, None).unwrap();
 }

@@ -61,6 +61,14 @@ pub fn time_until_own_slice(own: u64, all: u64, now: Tick) -> Duration {
     Duration::from_millis(if is_inside { 0 } else { (begins + round - at) % round })
 }
 
+/// Returns how long `all` members keep to their time slices after a partition has ended.
+///
+/// A bind that got the lock during the partition may wait a whole round for its slice. Meanwhile, the coordinating
+/// member can grant the same lock to another member, whose bind would be sent at the same moment.
+pub fn slices_after_partition(all: u64) -> Duration {
+    SLICE * (all as u32 + 1)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bindproxy::config::SoftLockout;
 use bindproxy::gate::{SlotGuard, SlotRequest};
 use bindproxy_core::account::{AccountId, Lock};
-use bindproxy_core::decision::account_lock::{AccountLock, time_until_own_slice};
+use bindproxy_core::decision::account_lock::{AccountLock, slices_after_partition, time_until_own_slice};
 use bindproxy_core::decision::ask_coordinator::CoordinatorAnswer;
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{
@@ -239,8 +239,11 @@ impl World {
     async fn lock(&self, member: usize, lock: AccountLock) -> Option<OwnedSemaphorePermit> {
         let turn =
             if self.fault == Some(Fault::NoTurns) { None } else { Some(self.turn(member, Turn::Account(lock)).await) };
-        if matches!(lock, AccountLock::Budget(_)) && self.is_parted() && self.fault != Some(Fault::NoSlices) {
-            self.time.sleep(time_until_own_slice(member as u64, self.members.len() as u64, self.now())).await;
+        let (all, parted) = (self.members.len() as u64, &self.plan.parted);
+        let slices = parted.start..parted.end.after(slices_after_partition(all));
+        let takes_turns = !parted.is_empty() && slices.contains(&self.now());
+        if matches!(lock, AccountLock::Budget(_)) && takes_turns && self.fault != Some(Fault::NoSlices) {
+            self.time.sleep(time_until_own_slice(member as u64, all, self.now())).await;
         }
         turn
     }
