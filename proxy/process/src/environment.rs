@@ -9,6 +9,11 @@ pub fn value(name: impl AsRef<OsStr>) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.as_encoded_bytes().trim_ascii().is_empty())
 }
 
+/// Returns true if this process runs in a Kubernetes pod.
+pub fn is_pod() -> bool {
+    value("KUBERNETES_SERVICE_HOST").is_some()
+}
+
 /// Parses the command line of this process.
 pub fn parse<T: Parser>() -> Result<T, clap::Error> {
     let mut command = without_empty_variables(T::command());

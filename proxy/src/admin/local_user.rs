@@ -27,8 +27,7 @@ pub(crate) async fn is_root_or_own_user(peer: SocketAddr, local: SocketAddr) -> 
 /// `kubectl port-forward` connects as the node's root, which a pod with `hostUsers: false` does not map.
 fn is_pod_with_own_users() -> bool {
     let is_own_namespace = |map: String| !map.split_whitespace().eq(["0", "0", "4294967295"]);
-    environment::value("KUBERNETES_SERVICE_HOST").is_some()
-        && fs::read_to_string("/proc/self/uid_map").is_ok_and(is_own_namespace)
+    environment::is_pod() && fs::read_to_string("/proc/self/uid_map").is_ok_and(is_own_namespace)
 }
 
 fn owner(from: SocketAddr, to: SocketAddr) -> Option<u32> {

@@ -11,5 +11,6 @@ pub fn isolated(program: impl AsRef<Path>) -> Command {
         command.env_remove(name);
     }
     command.env("BINDPROXY_TESTS_SYSTEM_FILE", "/nonexistent/bindproxy.yaml").env_remove("HOME");
+    command.env_remove("KUBERNETES_SERVICE_HOST");
     command
 }

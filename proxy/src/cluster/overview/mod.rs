@@ -28,7 +28,7 @@ pub use self::warnings::warnings;
 pub enum Oversight {
     /// With static discovery: members are expected to stay until they are removed, and to have the same settings.
     PresenceAndSettings,
-    /// With DNS discovery: members come and go, so only their settings are compared.
+    /// With DNS discovery, and in pods: members come and go, so only their settings are compared.
     Settings,
     /// Nothing is expected without a cluster, or with the operator, which rolls out the settings and reports the least
     /// protected pod itself.
@@ -51,7 +51,9 @@ pub struct Profile {
 
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum RemovalError {
-    #[error("only a cluster with cluster.discovery.static remembers its members, so there is nothing to remove")]
+    #[error(
+        "only a cluster of hosts with cluster.discovery.static remembers its members, so there is nothing to remove"
+    )]
     NotStatic,
     #[error("name: no member has this name; `bindproxy status` lists the missing ones")]
     Unknown,

@@ -62,7 +62,8 @@ fn hosts_that_each_generated_a_different_new_hashing_key_are_reported() {
 fn the_cluster_keeps_working_after_the_hosts_listed_in_its_configuration_are_gone() {
     let [a, b, c, d] = hosts(Slapd::shared(), "");
     let [first, second, third, _fourth] = start_all([&a, &b, &c, &d]);
-    assert_eq!((c.warnings(), d.warnings()), (vec![], vec![]));
+    // `status` makes a member meet the others at once. When a returns, it finds c and d only if it remembers them.
+    assert_eq!((a.warnings(), c.warnings(), d.warnings()), (vec![], vec![], vec![]));
     assert_in_order(&c.ask("cluster remove a").1, &["is running"]);
     first.stop();
     second.stop();
@@ -90,6 +91,21 @@ fn the_cluster_keeps_working_after_the_hosts_listed_in_its_configuration_are_gon
     a.wait_for_peers(2.0);
     c.must("cluster remove --undo a");
     assert_eq!((a.warnings(), d.warnings()), (vec![], vec![]));
+}
+
+#[test]
+fn a_pod_with_static_discovery_does_not_miss_a_pod_that_is_gone() {
+    let [a, b] = hosts(Slapd::shared(), "");
+    let [first, second] = [&a, &b].map(Host::start_as_pod);
+    a.wait_for_peers(1.0);
+    a.must("status");
+    first.stop();
+    second.stop();
+    let _first = a.start_as_pod();
+    a.wait_for_gauge("bindproxy_cluster_joined", &[], 1.0);
+    a.must("flush --all");
+    assert_eq!(a.warnings(), [""; 0]);
+    assert_in_order(&a.ask("cluster remove b").1, &["there is nothing to remove"]);
 }
 
 #[test]

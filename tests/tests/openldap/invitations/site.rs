@@ -57,6 +57,12 @@ impl Host {
         self.start_release(&super::binary())
     }
 
+    pub(super) fn start_as_pod(&self) -> Running {
+        let mut command = self.member_command(&super::binary());
+        command.env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
+        self.start_with(command)
+    }
+
     pub(super) fn start_release(&self, program: &Path) -> Running {
         self.start_with(self.member_command(program))
     }
