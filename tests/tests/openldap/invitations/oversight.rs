@@ -62,8 +62,7 @@ fn hosts_that_each_generated_a_different_new_hashing_key_are_reported() {
 fn the_cluster_keeps_working_after_the_hosts_listed_in_its_configuration_are_gone() {
     let [a, b, c, d] = hosts(Slapd::shared(), "");
     let [first, second, third, _fourth] = start_all([&a, &b, &c, &d]);
-    // `status` makes a member meet the others at once. When a returns, it finds c and d only if it remembers them.
-    assert_eq!((a.warnings(), c.warnings(), d.warnings()), (vec![], vec![], vec![]));
+    assert_eq!((c.warnings(), d.warnings()), (vec![], vec![]));
     assert_in_order(&c.ask("cluster remove a").1, &["is running"]);
     first.stop();
     second.stop();

@@ -35,6 +35,10 @@ pub(super) fn start_all<const COUNT: usize>(hosts: [&Host; COUNT]) -> [Running; 
     for host in hosts {
         host.wait_for_peers(COUNT as f64 - 1.0);
     }
+    // A member remembers a new one within half a second, or when it is asked for its status. A test may stop it sooner.
+    for host in hosts {
+        host.api("status");
+    }
     running
 }
 
