@@ -20,6 +20,10 @@ use crate::time::{MAX_CLOCK_JUMP, Tick};
 /// stay small.
 const FACTS_PER_PART: usize = 400;
 
+/// How many milliseconds the cluster time may lose while members restart. Each joining member adopts the time from a
+/// message, and so falls behind by that message's delay.
+const MAX_LOST_TIME: i64 = 1_000;
+
 /// Whether a process is part of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -98,7 +102,7 @@ impl Restorable {
         self.ahead = self.ahead.saturating_add(difference(from, to));
     }
 
-    fn shift(&self, role: Role, latest_purge: Tick) -> Shift {
+    fn shift(&self, role: Role, now: Tick, latest_purge: Tick) -> Shift {
         let ahead = self.ahead;
         if self.file.saved.by == Role::Single || role == Role::Single {
             // No other member has timestamped these saved entries or has copies of them, so each simply keeps its age.
@@ -110,7 +114,10 @@ impl Restorable {
         // earlier: in both cases, no failure survives the flush that invalidated it. Mere drift does not move a purge,
         // because that would invalidate later failures at all members.
         let is_far_ahead = u64::try_from(ahead).is_ok_and(|ahead| Duration::from_millis(ahead) > MAX_CLOCK_JUMP);
-        Shift { purges: if is_far_ahead { ahead } else { 0 }, others: ahead.min(0), latest_purge }
+        // If the cluster time has only lost a little, it is still the clock of the file. Moving a failure back would then
+        // date it before a password change that it followed, and the password would be forwarded again.
+        let others = if ahead >= -MAX_LOST_TIME { difference(self.file.saved.at, now) } else { ahead };
+        Shift { purges: if is_far_ahead { ahead } else { 0 }, others: others.min(0), latest_purge }
     }
 }
 
@@ -145,7 +152,7 @@ impl<W> BindCache<W> {
             let policy = self.policy.load();
             (policy.max_ttl, policy.max_clock_skew)
         };
-        let shift = restorable.shift(role, now.after(max_clock_skew));
+        let shift = restorable.shift(role, now, now.after(max_clock_skew));
         // Other members may have flushed a name since the file was saved, and that flush may have expired. All TTLs
         // have ended by then, but a failure that is tied to a password version would take effect again.
         let is_too_old =

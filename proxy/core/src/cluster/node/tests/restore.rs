@@ -31,7 +31,7 @@ impl Network {
 
 #[test]
 fn a_failure_restored_from_disk_never_survives_a_cache_flush_regardless_of_the_host_clock() {
-    for set_by in [-3_600_000, -20_000, -2_000, 0, 2_000, 20_000, 3_600_000] {
+    for set_by in [-3_600_000, -20_000, -2_000, -900, 0, 900, 2_000, 20_000, 3_600_000] {
         let mut network = Network::of(1);
         network.fails(0, "cn=alice", "new");
         network.fails(0, "cn=bob", "old");
@@ -46,6 +46,19 @@ fn a_failure_restored_from_disk_never_survives_a_cache_flush_regardless_of_the_h
             assert_eq!(network.pods[at].now, before, "{set_by}");
         }
     }
+}
+
+#[test]
+fn a_failure_from_just_after_a_flush_is_restored_although_the_cluster_time_has_fallen_a_little_behind() {
+    let mut earlier = Network::of(1);
+    let _ = earlier.pods[0].cache.flush(FlushScope::Name(b"cn=alice"), earlier.pods[0].now);
+    earlier.beat(1);
+    earlier.fails(0, "cn=alice", "old");
+    let mut network = Network::of(1);
+    let host_time = earlier.pods[0].now.after(Duration::from_secs(5));
+    network.pods[0].now = Tick(host_time.0 - 900);
+    let restarted = network.join_with(earlier.file_of(0, Role::Member), host_time);
+    assert!(network.refuses(restarted, "cn=alice", "old") && network.refuses(0, "cn=alice", "old"));
 }
 
 #[test]
