@@ -164,6 +164,16 @@ fn a_member_that_freezes_during_shutdown_leaves_the_cluster_after_it_resumes() {
 }
 
 #[test]
+fn a_failure_from_just_after_a_password_change_survives_a_restart_of_all_members() {
+    run_with_state_files(20_270_108_006_474, None).unwrap();
+}
+
+#[test]
+fn a_member_that_waited_for_others_to_join_fetches_the_failures_that_it_missed_meanwhile() {
+    run_with_state_files(20_270_108_035_403, None).unwrap();
+}
+
+#[test]
 fn a_seed_replays_the_same_run_of_a_cluster() {
     assert_eq!(run(42, None), run(42, None));
     assert_ne!(run(42, None), run(43, None));

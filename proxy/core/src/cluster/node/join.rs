@@ -154,6 +154,9 @@ impl Node {
         let joins = |member: &Member| member.phase == MemberPhase::Joining && member.channel(&keys).is_some();
         let may_wait = self.beat.since(since) < OTHER_JOINERS_TIMEOUT_BEATS && self.beat.0 < JOIN_TIMEOUT_BEATS;
         if !(may_wait && self.members.iter().any(joins)) {
+            // The members that joined first have been serving clients during the wait. If the connection from one of
+            // them has stalled, its failures can be fetched only from the others.
+            self.sync_with_all_members();
             self.joining.stage = JoinStage::Over;
             step.effects.push(NodeEffect::Joined { complete });
         }
