@@ -7,7 +7,7 @@ use crate::account::decide::CurrentVersion;
 use crate::account::{AccountState, LockoutPolicy};
 use crate::decision::accounts::{Found, Read};
 use crate::decision::judge::{
-    Budget, Evidence, FailureCount, Guard, GuessLimit, NameMemory, RETRY_RESERVE, time_since_change,
+    Budget, Evidence, FailureCount, Guard, GuessLimit, LoginSinceChange, NameMemory, RETRY_RESERVE,
 };
 use crate::decision::step::Driver;
 use crate::store::PasswordTags;
@@ -32,11 +32,11 @@ impl<D: Driver> FlowContext<'_, D> {
         current: Option<CurrentVersion>,
     ) -> Evidence<'r> {
         let (cache, credential, state, now) = (self.cache, &self.flow.credential, read.state(), self.now);
-        let since_settled = state.and_then(time_since_change);
         let name = NameMemory {
             is_latest_login: self.is_latest_login(record),
-            has_succeeded_since_change: since_settled
-                .is_some_and(|time| cache.shards().has_succeeded_within(credential, time, now)),
+            login_since_change: LoginSinceChange::of(state, |time| {
+                cache.shards().has_succeeded_within(credential, time, now)
+            }),
             failure: cache.remembered(credential, now).map(|it| it.failure),
             current,
             hits: cache.shards().hits(credential),

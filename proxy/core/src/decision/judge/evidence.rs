@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::spent::REPLICATION_DELAY;
 use crate::account::decide::{self, CurrentVersion, RememberedFailure, SETTLING_TIME};
 use crate::account::{AccountState, PasswordChange, PasswordVersion};
 use crate::store::PasswordTags;
@@ -32,14 +33,35 @@ pub(in crate::decision) struct Evidence<'a> {
 pub(in crate::decision) struct NameMemory {
     /// True if the account's latest login was under this name and with this password.
     pub is_latest_login: bool,
-    /// True if the name's last login used this password, and came after the password change that the account read
-    /// shows.
-    pub has_succeeded_since_change: bool,
+    pub login_since_change: LoginSinceChange,
     pub failure: Option<RememberedFailure>,
     /// What the account read implies for the cached failure. `None` if the read is inconclusive.
     pub current: Option<CurrentVersion>,
     /// How often this member has rejected the password.
     pub hits: u32,
+}
+
+/// Whether the name's last login used this password, and came after the password change that the account read shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::decision) enum LoginSinceChange {
+    #[default]
+    No,
+    /// The login came so soon after the change that a replica may still have accepted the former password.
+    DuringReplication,
+    AfterReplication,
+}
+
+impl LoginSinceChange {
+    /// `has_succeeded_within` tells whether the name's last login used this password, at most that long ago.
+    pub fn of(state: Option<&AccountState>, has_succeeded_within: impl Fn(Duration) -> bool) -> Self {
+        match state.and_then(time_since_change).filter(|time| has_succeeded_within(*time)) {
+            None => Self::No,
+            Some(time) if time.checked_sub(REPLICATION_DELAY).is_some_and(has_succeeded_within) => {
+                Self::AfterReplication
+            }
+            Some(_) => Self::DuringReplication,
+        }
+    }
 }
 
 impl Evidence<'_> {
@@ -93,14 +115,16 @@ impl Evidence<'_> {
     /// has no password version. `recorded_at` is the time of that login in the account's record, if it is there.
     ///
     /// A phone may log in while the account cannot be read, and needs no read after that. Without a version to compare,
-    /// its password would stay known-good through a change, and be sent although its failure locks the account. If the
-    /// password clearly worked before the change, a later login proves nothing, because the replica that accepted it
-    /// may have lacked the change.
+    /// its password would stay known-good through a change, and be sent although its failure locks the account.
     fn may_be_older_than_change(&self, recorded_at: Option<Tick>) -> bool {
         let Some(since_change) = self.state.and_then(time_since_change) else { return false };
         let age = recorded_at.map(|at| self.now.since(at));
-        let is_from_before_change = age > Some(since_change + 2 * SETTLING_TIME);
-        is_from_before_change || (!self.name.has_succeeded_since_change && age.is_none_or(|age| age > since_change))
+        match self.name.login_since_change {
+            LoginSinceChange::No => age.is_none_or(|age| age > since_change),
+            // Such a login proves nothing for a password that clearly worked before the change too.
+            LoginSinceChange::DuringReplication => age > Some(since_change + 2 * SETTLING_TIME),
+            LoginSinceChange::AfterReplication => false,
+        }
     }
 
     /// Returns true for a password that is no longer known-good, although it is not certain that it was changed.
@@ -110,7 +134,7 @@ impl Evidence<'_> {
             Some(good) => {
                 !self.has_changed_since(good.version)
                     || self.shows_any_write()
-                    || self.name.has_succeeded_since_change
+                    || self.name.login_since_change != LoginSinceChange::No
                     || (self.predates_all_changes() && Some(good.at) == self.record.last_success())
             }
             None if self.is_known_to_name_only() => true,
@@ -193,7 +217,7 @@ impl Evidence<'_> {
 }
 
 /// Returns a lower bound for the time since the last password change, allowing for clock errors.
-pub(in crate::decision) fn time_since_change(state: &AccountState) -> Option<Duration> {
+fn time_since_change(state: &AccountState) -> Option<Duration> {
     Some(state.read_at.since(state.changed.time()?).saturating_sub(SETTLING_TIME))
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::budget::{Budget, RETRY_RESERVE};
-use super::evidence::{Evidence, NameMemory, time_since_change};
+use super::evidence::{Evidence, LoginSinceChange, NameMemory};
 use super::limit::{Block, GuessLimit};
 use super::spent::FailureCount;
 use super::{Guard, PasswordClass, Reason, Ruling, classify, rule};
@@ -189,15 +189,15 @@ impl<'a> AccountView<'a> {
     pub(super) fn evidence(&self, password: PasswordTag, flushed: Option<Tick>) -> Evidence<'a> {
         let state = self.read.state();
         let is_last_login = self.record.successes().next() == Some(password);
-        let has_succeeded_since_change = is_last_login
-            && self.last_login.zip(state.and_then(time_since_change)).is_some_and(|(login, change)| login < change);
+        let login_since_change =
+            LoginSinceChange::of(state, |time| is_last_login && self.last_login.is_some_and(|age| age < time));
         Evidence {
             record: self.record,
             password: PasswordTags { current: password, previous: None },
             state,
             threshold: self.read.policy().map(|policy| policy.max_failures),
             forgotten_at: flushed.max(self.purged_at).max(self.flushed_all_at),
-            name: NameMemory { has_succeeded_since_change, ..NameMemory::default() },
+            name: NameMemory { login_since_change, ..NameMemory::default() },
             ttl: self.ttl,
             now: self.now,
         }

@@ -17,7 +17,7 @@ use self::budget::AttemptsLeft;
 pub(super) use self::budget::Budget;
 pub(super) use self::budget::RETRY_RESERVE;
 pub(super) use self::early_retry::LEVEL_AFTER_RETRY;
-pub(super) use self::evidence::{Evidence, NameMemory, time_since_change, tries};
+pub(super) use self::evidence::{Evidence, LoginSinceChange, NameMemory, tries};
 pub use self::forecast::{Accepted, AccountView, Forecast, KnownPassword, Outlook};
 pub(super) use self::limit::{BindOfBlockedSource, Guess, GuessLimit, is_uncounted};
 pub use self::limit::{Block, BlockedSources};

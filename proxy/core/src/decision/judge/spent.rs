@@ -8,8 +8,8 @@ use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange,
 use crate::store::record::{FailedAttempt, Record, ServerTags};
 use crate::time::Tick;
 
-/// The time that a failure at another server may take to appear in the failure count that is read.
-const REPLICATION_DELAY: Duration = Duration::from_secs(60);
+/// The time that a failure or a password change at one server may take to reach another.
+pub(super) const REPLICATION_DELAY: Duration = Duration::from_secs(60);
 /// The time that a failure may take to come back from the provider to an OpenLDAP consumer, which does not count
 /// failures itself.
 const CONSUMER_DELAY: Duration = Duration::from_secs(300);

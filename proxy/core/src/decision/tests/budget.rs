@@ -378,6 +378,26 @@ fn setting_a_password_through_the_proxy_ends_the_old_ones_known_good_status_with
 }
 
 #[test]
+fn a_password_from_before_a_change_stays_known_good_only_if_it_logs_in_after_the_replicas_have_the_change() {
+    for (seconds, is_sent) in [(30.0, false), (90.0, true)] {
+        let mut site = Site::soft(OpenLdap, 5);
+        site.sends(ATTACKER, "guess");
+        site.found = Some(Found::Unreadable);
+        site.wait(3.0);
+        assert!(site.sends(USER, "right"));
+        site.found = None;
+        site.wait(10.0);
+        site.change("right");
+        site.wait(seconds);
+        assert!(site.sends(USER, "right"));
+        site.sends(ATTACKER, "another guess");
+        site.fail_elsewhere(3);
+        site.wait(3.0);
+        assert_eq!(site.sends(USER, "right"), is_sent, "{seconds}");
+    }
+}
+
+#[test]
 fn a_known_good_password_superseded_by_another_is_not_sent_if_it_could_lock_the_account() {
     for (kind, is_sent) in [(OpenLdap, false), (ActiveDirectory, true)] {
         let mut site = Site::soft(kind, 5);
