@@ -11,14 +11,14 @@ use bindproxy_core::cluster::message::{AskId, KeyIds, NodeId};
 use bindproxy_core::cluster::waiter::PeerWaiter;
 use bindproxy_core::search_cache::update::SearchUpdate;
 use bindproxy_core::store::{Conclusion, Credential, Delivery, Release, StoreEffect};
-use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding};
-use bindproxy_status::MemberState;
+use bindproxy_help_desk::api::ClusterReport;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use super::peers::{Awaited, Gathered, Peers};
 use super::pending_updates::PendingUpdates;
+use super::report::ends_partition;
 use super::roster::Peer;
 use crate::config::Coordination;
 use crate::metrics::ClusterMetrics;
@@ -145,7 +145,7 @@ pub struct ClusterHandle {
     joined: watch::Sender<Option<bool>>,
     /// Shown by the admin API.
     report: ArcSwap<ClusterReport>,
-    /// When a report that showed a partition was last replaced.
+    /// When a member that had been cut off last became reachable again.
     last_partition: Mutex<Option<Instant>>,
     left: AtomicBool,
     metrics: ClusterMetrics,
@@ -365,16 +365,13 @@ impl ClusterHandle {
     }
 
     pub(super) fn set_report(&self, report: ClusterReport) {
-        // A member is also suspect for a moment while it joins, but it serves no clients then.
-        let is_cut_off = |it: &MemberReport| it.state == MemberState::Suspect && it.standing == MemberStanding::Joined;
-        let earlier = self.report.load();
-        if earlier.joined && earlier.members.iter().any(is_cut_off) {
+        if ends_partition(&self.report.load(), &report) {
             *self.last_partition.lock() = Some(Instant::now());
         }
         self.report.store(Arc::new(report));
     }
 
-    /// Returns the time since an earlier report last showed a partition, or `None` if none has.
+    /// Returns the time since the last network partition ended, or `None` if none has.
     pub fn time_since_partition(&self) -> Option<Duration> {
         self.last_partition.lock().map(|at| at.elapsed())
     }

@@ -41,3 +41,48 @@ fn member(member: &Member, own_keys: &KeyIds, unlisted: &BTreeSet<NodeId>) -> Me
         lockout: None,
     }
 }
+
+/// Returns true if a member that was serving clients while it was cut off from this one is reachable again.
+///
+/// A member is also suspect while it joins and after it has crashed, but it forwards no binds then.
+pub(super) fn ends_partition(earlier: &ClusterReport, later: &ClusterReport) -> bool {
+    let is = |it: &MemberReport, state| it.state == state && it.standing != MemberStanding::Joining;
+    let is_back = |name| later.members.iter().any(|it| it.name == name && is(it, MemberState::Alive));
+    earlier.joined && earlier.members.iter().any(|it| is(it, MemberState::Suspect) && is_back(it.name.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use MemberStanding::{Joined, Joining};
+    use MemberState::{Alive, Suspect};
+
+    use super::*;
+
+    fn report(other: Option<(MemberState, MemberStanding)>) -> ClusterReport {
+        let member = |(state, standing)| MemberReport {
+            name: "b".to_owned(),
+            state,
+            standing,
+            entries: 0,
+            mode: Mode::Unknown,
+            unlisted: false,
+            different_key: false,
+            removed: false,
+            comparison: None,
+            lockout: None,
+        };
+        let members = other.map(member).into_iter().collect();
+        ClusterReport { name: "corp".to_owned(), node: "a".to_owned(), joined: true, members, missing: Vec::new() }
+    }
+
+    #[test]
+    fn a_partition_ends_when_a_serving_member_returns_but_not_when_a_member_joins_crashes_or_restarts() {
+        let (cut_off, whole) = (report(Some((Suspect, Joined))), report(Some((Alive, Joined))));
+        assert!(ends_partition(&cut_off, &whole));
+        assert!(!ends_partition(&whole, &whole) && !ends_partition(&cut_off, &cut_off));
+        assert!(!ends_partition(&report(Some((Suspect, Joining))), &whole));
+        assert!(!ends_partition(&ClusterReport { joined: false, ..cut_off.clone() }, &whole));
+        assert!(!ends_partition(&cut_off, &report(None)));
+        assert!(!ends_partition(&cut_off, &report(Some((Alive, Joining)))));
+    }
+}
