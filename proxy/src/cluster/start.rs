@@ -164,8 +164,8 @@ fn oversight(loaded: &Loaded) -> Oversight {
     match loaded.config.cluster.as_ref().and_then(Cluster::peers) {
         // The operator sets the `peers_service` option on all its pods, so it shows that the operator manages this one.
         _ if loaded.overrides.peers_service.is_some() => Oversight::Nothing,
-        // A pod's static entries are Services, and its replacement has another name and address. Every rollout would
-        // leave missing members behind, and make `flush` fail.
+        // A pod can come and go before a cached DNS answer has ever listed it, and its replacement has another name and
+        // address. Every rollout would leave missing members behind, and make `flush` fail.
         Some(Peers::Static(_)) if environment::is_pod() => Oversight::Settings,
         Some(Peers::Static(_)) => Oversight::PresenceAndSettings,
         Some(Peers::Dns { .. } | Peers::Srv { .. }) => Oversight::Settings,

@@ -123,9 +123,11 @@ impl KnownMembers {
             }
             known.listed_as.extend(sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name)).cloned());
             addresses.extend(found);
-            // An entry of `cluster.discovery.static` with several addresses stands for several members.
-            let is_single = |entry: &&String| sightings.answers_at(entry).all(is_its);
-            entries.extend(known.listed_as.iter().filter(is_single).cloned());
+            // An entry of `cluster.discovery.static` with several addresses stands for several members. If all of them
+            // are present, any other member that it once led to has been replaced or scaled away.
+            let is_present = |answer: &Answer| matches!(answer, Answer::Member(it) if present.contains(it.as_str()));
+            let is_complete = |entry: &&String| sightings.answers_at(entry).all(is_present);
+            entries.extend(known.listed_as.iter().filter(is_complete).cloned());
         }
         self.0.retain(|name, known| {
             let is_replaced =
@@ -231,6 +233,21 @@ mod tests {
         let mut known = KnownMembers::default();
         absent_after(&mut known, &["a", "b", "c"]);
         assert!(absent_after(&mut known, &["a", "new b", "new c"]).is_empty());
+    }
+
+    #[test]
+    fn a_member_behind_a_shared_dns_name_is_missing_only_while_the_name_still_has_its_address() {
+        let mut known = KnownMembers::default();
+        let mut absent_with = |hosts: &[u8], names: &[&str]| {
+            let listed = [("all.example:7946".to_owned(), Some(hosts.iter().copied().map(address).collect()))].into();
+            let sightings = Sightings { listed, ..seeing(names) };
+            let present = names.iter().copied().filter(|name| !name.is_empty()).collect();
+            known.meet(&present, "a", &sightings);
+            known.absent(&present, &sightings).into_iter().map(|member| member.name).collect::<Vec<_>>()
+        };
+        assert!(absent_with(&[1, 2, 3], &["a", "b", "c"]).is_empty());
+        assert_eq!(absent_with(&[1, 2, 3], &["a", "b", ""]), ["c"]);
+        assert!(absent_with(&[1, 2, 4], &["a", "b", "", "new c"]).is_empty());
     }
 
     #[test]
