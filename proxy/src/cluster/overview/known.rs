@@ -58,10 +58,15 @@ impl Sightings {
     fn leads_to(&self, entry: &str, name: &str) -> bool {
         let host = entry.rsplit_once(':').map_or(entry, |(host, _)| host);
         let has_name = [host, host.split('.').next().unwrap_or(host)].iter().any(|it| it.eq_ignore_ascii_case(name));
-        match self.answers_at(entry).find(|answer| matches!(answer, Answer::Member(_))) {
-            Some(answer) => matches!(answer, Answer::Member(found) if found == name),
-            None => has_name,
+        let mut members = self.answers_at(entry).filter(|answer| matches!(answer, Answer::Member(_))).peekable();
+        if members.peek().is_none() {
+            return has_name;
         }
+        members.any(|answer| matches!(answer, Answer::Member(found) if found == name))
+    }
+
+    fn resolves_to(&self, entry: &str, address: SocketAddr) -> bool {
+        self.listed.get(entry).and_then(Option::as_ref).is_some_and(|found| found.contains(&address))
     }
 
     /// Returns the most informative reason why no member is reachable at these addresses.
@@ -121,17 +126,21 @@ impl KnownMembers {
             if known.address.is_none_or(|address| !found.contains(&address)) {
                 known.address = found.first().copied().or(known.address);
             }
-            known.listed_as.extend(sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name)).cloned());
+            let leading_here = || sightings.listed.keys().filter(|entry| sightings.leads_to(entry, name));
+            known.listed_as.extend(leading_here().cloned());
             addresses.extend(found);
             // An entry of `cluster.discovery.static` with several addresses stands for several members. If all of them
             // are present, any other member that it once led to has been replaced or scaled away.
             let is_present = |answer: &Answer| matches!(answer, Answer::Member(it) if present.contains(it.as_str()));
             let is_complete = |entry: &&String| sightings.answers_at(entry).all(is_present);
-            entries.extend(known.listed_as.iter().filter(is_complete).cloned());
+            entries.extend(leading_here().filter(is_complete).cloned());
         }
         self.0.retain(|name, known| {
-            let is_replaced =
-                known.address.is_some_and(|it| addresses.contains(&it)) || !known.listed_as.is_disjoint(&entries);
+            // A host that hangs has no answer while it is being dialed, but the entry still resolves to it. If it were
+            // forgotten, `flush` would succeed without it.
+            let has_dropped_it = |entry: &String| known.address.is_none_or(|it| !sightings.resolves_to(entry, it));
+            let is_replaced = known.address.is_some_and(|it| addresses.contains(&it))
+                || known.listed_as.intersection(&entries).any(has_dropped_it);
             present.contains(name.as_str()) || known.is_removed() || !is_replaced
         });
     }
@@ -248,6 +257,21 @@ mod tests {
         assert!(absent_with(&[1, 2, 3], &["a", "b", "c"]).is_empty());
         assert_eq!(absent_with(&[1, 2, 3], &["a", "b", ""]), ["c"]);
         assert!(absent_with(&[1, 2, 4], &["a", "b", "", "new c"]).is_empty());
+    }
+
+    #[test]
+    fn a_member_behind_a_shared_dns_name_is_remembered_until_the_name_and_its_addresses_have_answered() {
+        let with = |addresses, names: &[&str]| Sightings {
+            listed: [("all.example:7946".to_owned(), addresses)].into(),
+            ..seeing(names)
+        };
+        let all = || Some([1, 2, 3].map(address).into());
+        let mut known = KnownMembers::default();
+        known.meet(&["a", "b", "c"].into(), "a", &with(all(), &["a", "b", "c"]));
+        for sightings in [Sightings::default(), with(None, &[]), with(Some([].into()), &[]), with(all(), &["a"])] {
+            known.meet(&["a"].into(), "a", &sightings);
+            assert_eq!(known.addresses("a"), [address(2), address(3)].into(), "{sightings:?}");
+        }
     }
 
     #[test]
