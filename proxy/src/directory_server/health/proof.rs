@@ -39,11 +39,15 @@ impl Proof {
     /// loss of the entries. It is also discarded when the server begins to reject the service account: that is what a
     /// rebuilt server looks like, whatever it has hidden before. An unanswered read shows neither. If such a read
     /// discarded the evidence, one busy moment would cause the primary to be skipped until the standby rejects a write.
+    ///
+    /// Evidence from before the server reported any entry as missing does not count either. A standby that passed a
+    /// test because it lacks a `contextCSN` may have been emptied since, and would reject every correct password.
     pub(super) fn after_check(self, before: Option<&View>, view: &View) -> Self {
         let had_service_account = before.is_some_and(|before| before.service_account != ServiceAccountView::Missing);
         let has_lost_service_account = had_service_account && view.service_account == ServiceAccountView::Missing;
         let shows_everything = !view.denies_something() && !view.has_unanswered_base();
-        if has_lost_service_account || shows_everything { Self::None } else { self }
+        let has_begun_to_deny = view.denies_something() && before.is_some_and(|before| !before.denies_something());
+        if has_lost_service_account || shows_everything || has_begun_to_deny { Self::None } else { self }
     }
 
     /// Returns the evidence that the server has its entries, updated for a restart of the server.
