@@ -28,6 +28,14 @@ fn promises_hold_with_account_state_for_every_seed_of_the_lockout_protection_sim
     is_eventful(&run_first_seeds(|seed| run(seed, None)));
 }
 
+/// The first seed that detects `Fault::EveryRefusalLooksCounted`.
+const UNCOUNTED_REJECTION_SEED: u64 = 1_178;
+
+#[test]
+fn a_rejection_that_the_directory_did_not_count_does_not_keep_a_correct_password_out() {
+    run_without_limit(UNCOUNTED_REJECTION_SEED, None).unwrap();
+}
+
 #[test]
 fn an_attempt_during_a_lockout_leaves_the_earlier_cached_failure_in_place() {
     run_without_limit(20_261_225_904_315, None).unwrap();
@@ -238,7 +246,7 @@ mod slow {
     }
 
     fn must_be_found(fault: Fault, run: fn(u64, Option<Fault>) -> Result<Report, Violation>) {
-        let found = (0..400).find_map(|seed| run(seed, Some(fault)).err());
+        let found = (0..400).chain([UNCOUNTED_REJECTION_SEED]).find_map(|seed| run(seed, Some(fault)).err());
         let violation = found.unwrap_or_else(|| panic!("{fault:?} is not noticed"));
         println!("{fault:?}, seed {}: {}", violation.seed, violation.what.lines().next().unwrap_or_default());
     }
