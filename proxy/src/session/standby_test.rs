@@ -46,7 +46,7 @@ impl Session {
         let Some(attached) = self.link.attached() else { return false };
         let result = result::code_of(message, peek);
         if is_test && has_data {
-            attached.target().observe(&address, Observation::ShowedEntry);
+            attached.target().observe(&address, Observation::ShowedEntryWithoutCsn);
         } else if !is_test && result == Some(code::SUCCESS) {
             attached.target().observe(&address, Observation::SearchSucceeded { now });
         }

@@ -49,8 +49,14 @@ pub enum Observation<'a> {
     ProvisionalFailure(ProvisionalFailure),
     /// A request other than a bind has failed in a way that a degraded server could explain, such as `noSuchObject`.
     RequestFailed,
-    /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], or a test search has found an entry.
+    /// A logged-in client can read one of [`AddressHealth::entries_to_prove`], although the server reported an entry as
+    /// missing to the health check.
     ShowedEntry,
+    /// A test login or a test search has found an entry at a server that lacks only its `contextCSN`.
+    ///
+    /// That is no evidence that the server hides entries. If it were, a standby that is emptied right after its test
+    /// would stay in use, and reject every correct password.
+    ShowedEntryWithoutCsn,
     /// A client's search has succeeded, although the address is not healthy.
     SearchSucceeded { now: ProcessTick },
     /// A request other than a bind has failed with a server error, or has waited too long.
@@ -118,6 +124,7 @@ impl AddressHealth {
             Observation::ProvisionalFailure(failure) => self.withdrawal.add(failure),
             Observation::RequestFailed => self.has_failed_request = self.check_diagnosis.is_some(),
             Observation::ShowedEntry => self.showed_entry(),
+            Observation::ShowedEntryWithoutCsn => self.showed_entry_without_csn(),
             Observation::SearchSucceeded { now } => self.last_successful_search = now,
             Observation::SearchFailed { now } => self.last_failed_search = Some(now),
         }
@@ -275,10 +282,14 @@ impl AddressHealth {
         self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))
     }
 
+    pub fn lacks_context_csn(&self) -> bool {
+        self.degradation_by_checks() == Some(Degradation::Incomplete)
+    }
+
     /// Returns true if the server responds and is degraded only because it lacks a `contextCSN`, so it may still have
     /// all entries.
     pub fn may_be_complete(&self) -> bool {
-        self.degradation_by_checks() == Some(Degradation::Incomplete) && self.may_have_users()
+        self.lacks_context_csn() && self.may_have_users()
     }
 
     /// Returns true if an anonymous search can show whether the server has its entries.
@@ -337,7 +348,7 @@ impl AddressHealth {
     fn failed(&mut self, failure: Failure, policy: &HealthCheck, now: ProcessTick) {
         let outage = self.outage.insert(Outage::after(self.outage, failure, policy, now));
         if outage.may_be_restart(now) {
-            self.proof = self.proof.after_restart(self.answered_view());
+            self.proof.note_restart(self.last_checks.as_ref().map(|it| &it.latest.answered));
         }
     }
 
@@ -346,7 +357,7 @@ impl AddressHealth {
         let checks = LastChecks::after(self.last_checks.take(), view, began);
         let view = &checks.latest.answered;
         let before = checks.previous.as_ref().map(|previous| &previous.answered);
-        self.proof = self.proof.after_check(before, view);
+        self.proof.note_check(before, view);
         // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
         // been correct, and the negative cache would keep rejecting it although the replica is now complete.
         if before.is_some_and(|before| view.has_more_than(before)) {
@@ -368,7 +379,6 @@ impl AddressHealth {
     fn diagnose(&mut self, others: &[&ComparedViews], policy: &HealthCheck, now: ProcessTick) {
         let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
         let has_lacked_entries = self.looks_empty || self.lacks_entries();
-        let hides_entries = self.proof == Proof::HasEntries;
         if !has_lacked_entries {
             self.last_complete = now;
         }
@@ -378,7 +388,7 @@ impl AddressHealth {
             |it: &&ComparedViews| it.latest.is_some() || self.last_complete.since(it.checked) < MAX_SERVER_PAUSE;
         let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
         self.may_be_partial_copy = latest.lacks_context_csn_of(others);
-        let symptoms = latest.symptoms(others, has_lacked_entries, hides_entries);
+        let symptoms = latest.symptoms(others, has_lacked_entries, &self.proof);
         self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.degradation == Degradation::Empty);
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
         self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
@@ -386,7 +396,7 @@ impl AddressHealth {
         // A failing suffix on a server whose other suffixes work counts only while clients use it, see `suffix_use`.
         let matters = |it: &Symptom| !it.is_partial || self.failing_suffixes.is_in_use(&it.diagnosis, now);
         let earlier =
-            previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, hides_entries)).unwrap_or_default();
+            previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, &self.proof)).unwrap_or_default();
         let is_confirmed =
             policy.failure_threshold == 1 || self.check_diagnosis.is_some() || earlier.iter().any(matters);
         let [earlier_fault, fault] = [&earlier, &symptoms].map(|symptoms| {
@@ -413,9 +423,11 @@ impl AddressHealth {
         // A login shows that entries are merely hidden only if the latest health check reported them as missing. If
         // that check got no answer, the server may have been populated since. It would then be mistaken for a server
         // that hides its entries, and would keep its clients if it is emptied again.
-        let has_just_denied = self.last_checks.as_ref().is_some_and(|it| it.latest.seen.denies_something());
-        if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| has_just_denied && self.awaits_proof()) {
-            self.proof = self.proof.after_login(name, view);
+        if let Some((name, checks)) = login.zip(self.last_checks.as_ref())
+            && checks.latest.seen.denies_something()
+            && self.awaits_proof()
+        {
+            self.proof.note_login(name, &checks.latest.answered);
         }
     }
 
@@ -425,7 +437,7 @@ impl AddressHealth {
         // sign is that it rejects a password which another server accepts. If earlier logins still counted as evidence
         // that it has its entries, the empty server would get clients again after a minute.
         if self.failed_logins.degradation() == Some(Degradation::RefusesGoodPasswords) {
-            self.proof = Proof::None;
+            self.proof = Proof::NONE;
         }
     }
 
@@ -452,24 +464,31 @@ impl AddressHealth {
     ///
     /// Usually these are the base entries that the server reports as missing. If it rejects the service account, it is
     /// the client's own entry instead: a new 389 DS shows its base entry to its administrator, although it has no
-    /// accounts yet. The same applies to a server that lacks only its `contextCSN`.
+    /// accounts yet.
     pub fn entries_to_prove(&self, name: &[u8]) -> Vec<String> {
         // Not `self.view()`, which is `None` after a failed check: the login may have waited through a pause of the
         // server.
         match self.answered_view().filter(|_| self.lacks_entries()) {
-            Some(view) if view.service_account == ServiceAccountView::Missing || !view.denies_something() => {
+            Some(view) if view.service_account == ServiceAccountView::Missing => {
                 vec![String::from_utf8_lossy(name).into_owned()]
             }
-            Some(view) => view.missing_bases().cloned().collect(),
+            Some(view) => self.proof.doubtful_bases(view).cloned().collect(),
             None => Vec::new(),
         }
     }
 
     fn showed_entry(&mut self) {
         self.proof = Proof::HasEntries;
-        // A replica without a `contextCSN` is marked as degraded again as soon as another server shows one.
         self.check_diagnosis
             .take_if(|diagnosis| matches!(diagnosis.degradation, Degradation::Empty | Degradation::Incomplete));
+    }
+
+    /// Ends the degraded state until another server shows a `contextCSN` again.
+    fn showed_entry_without_csn(&mut self) {
+        if self.lacks_context_csn() {
+            self.check_diagnosis = None;
+            self.looks_empty = false;
+        }
     }
 
     /// Ends the degraded states that have expired. Returns the failed binds that must be withdrawn from the negative

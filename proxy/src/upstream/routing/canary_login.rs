@@ -9,7 +9,7 @@ use super::redispatch::hash_of;
 use crate::codec::bind::{Bind, Method};
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::health::address::Observation;
+use crate::directory_server::health::address::{AddressHealth, Observation};
 use crate::directory_server::health::canary_login::CanaryLogins;
 use crate::directory_server::target::Target;
 
@@ -97,11 +97,11 @@ impl Routing {
             return true;
         }
         let limit = self.targets().policy.connect_timeout_seconds.duration();
-        let entries = if has_logged_in { own.address().health().entries_to_prove(bind.name()) } else { Vec::new() };
-        for entry in entries {
+        let tests = if has_logged_in { entry_tests(&own.address().health(), bind.name()) } else { Vec::new() };
+        for (entry, success) in tests {
             let Ok(is_shown) = own.connection.shows_entry(&entry, limit).await else { return false };
             if is_shown {
-                own.target().observe(own.address(), Observation::ShowedEntry);
+                own.target().observe(own.address(), success);
                 break;
             }
         }
@@ -114,4 +114,14 @@ impl Routing {
         });
         has_logged_in
     }
+}
+
+/// Returns the entries that the client `name` should try to read, each with what a successful read shows. That is
+/// decided before the reads, because the server may lose its entries while a response is on its way.
+fn entry_tests(health: &AddressHealth, name: &[u8]) -> Vec<(String, Observation<'static>)> {
+    let mut tests = Vec::from_iter(health.entries_to_prove(name).into_iter().map(|it| (it, Observation::ShowedEntry)));
+    if health.lacks_context_csn() {
+        tests.push((String::from_utf8_lossy(name).into_owned(), Observation::ShowedEntryWithoutCsn));
+    }
+    tests
 }

@@ -1,7 +1,7 @@
 use super::super::advice::Advice::{self, CutOff, Leave, Stay};
 use super::super::advice::Situation;
 use super::super::comparison::tests::view;
-use super::super::view::BaseAnswer::{self, Entry, Fails, Missing, Unanswered};
+use super::super::view::BaseAnswer::{self, Entry, Fails, Missing, Synchronized, Unanswered, Unsynchronized};
 use super::*;
 
 /// Returns the health of an address after one check every 5 s, in which it gives these answers, while another server
@@ -58,7 +58,7 @@ fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interr
         (view(&[Entry]), view(&[BaseAnswer::Errs(80)]), view(&[Missing])),
         (logged_in(Entry), logged_in(timeout), logged_in(Missing)),
         (logged_in(Entry), hidden(ServiceAccountView::Unanswered), hidden(ServiceAccountView::Missing)),
-        (view(&[BaseAnswer::Synchronized]), view(&[BaseAnswer::CsnUnanswered]), view(&[BaseAnswer::Unsynchronized])),
+        (view(&[Synchronized]), view(&[BaseAnswer::CsnUnanswered]), view(&[Unsynchronized])),
     ];
     for (complete, interrupted, empty) in table {
         let mut primary = AddressHealth::default();
@@ -74,7 +74,7 @@ fn a_replica_still_counts_as_empty_however_many_checks_of_the_primary_are_interr
 
 #[test]
 fn a_replica_in_initial_replication_is_not_healthy_until_its_context_csn_search_is_answered() {
-    let primary = checked(&[BaseAnswer::Synchronized]);
+    let primary = checked(&[Synchronized]);
     let views = primary.views_for_comparison(ProcessTick(0), ProcessTick(0)).unwrap();
     let mut replica = AddressHealth::default();
     let is_healthy = [Missing, BaseAnswer::CsnUnanswered, BaseAnswer::CsnUnanswered, Entry]
@@ -187,6 +187,61 @@ fn an_empty_suffix_degrades_a_server_only_for_ten_minutes_after_a_client_has_use
     assert!(is_healthy_beside(&mut health, &own, &other, 0));
     health.observe(Observation::Requested { name: b"uid=eve, DC=1", now: ProcessTick(0) });
     assert_eq!([0, 599_999, 600_000].map(|at| is_healthy_beside(&mut health, &own, &other, at)), [false, false, true]);
+}
+
+/// Returns whether the server is healthy after two checks while a client binds below the suffix `dc=0`.
+fn is_healthy_in_use(health: &mut AddressHealth, own: &[BaseAnswer], other: &[BaseAnswer]) -> bool {
+    is_healthy_beside(health, &view(own), &view(other), 0);
+    health.observe(Observation::Requested { name: b"uid=ann,dc=0", now: ProcessTick(0) });
+    is_healthy_beside(health, &view(own), &view(other), 0)
+}
+
+#[test]
+fn a_standby_without_a_context_csn_is_degraded_if_it_is_emptied_right_after_or_during_its_test() {
+    // The second suffix is unused. It is populated nowhere, only at the primary, or at both servers.
+    for (unused, at_primary) in [(Missing, Missing), (Missing, Entry), (Entry, Entry)] {
+        for is_result_late in [false, true] {
+            let primary = [Synchronized, at_primary];
+            let mut standby = AddressHealth::default();
+            assert!(!is_healthy_in_use(&mut standby, &[Unsynchronized, unused], &primary));
+            if is_result_late {
+                standby.record_check(view(&[Missing, unused]), ProcessTick(0));
+            }
+            standby.observe(Observation::ShowedEntryWithoutCsn);
+            assert!(standby.is_healthy());
+            assert!(!is_healthy_in_use(&mut standby, &[Missing, unused], &primary), "{unused:?} {is_result_late}");
+        }
+    }
+}
+
+#[test]
+fn a_tested_standby_with_an_unused_empty_suffix_stays_healthy_until_the_primary_recovers() {
+    let own = view(&[Unsynchronized, Missing]);
+    let primary = view(&[Synchronized, Entry]);
+    let stalled = ComparedViews { latest: Some(view(&[Unanswered(Duration::from_secs(3))])), ..shown(&primary) };
+    let mut standby = AddressHealth::default();
+    assert!(!is_healthy_beside(&mut standby, &own, &primary, 0));
+    assert!(!is_healthy_compared_with(&mut standby, &own, &stalled, 5_000));
+    standby.observe(Observation::ShowedEntryWithoutCsn);
+    assert!(is_healthy_compared_with(&mut standby, &own, &stalled, 10_000));
+    assert!(!is_healthy_beside(&mut standby, &own, &primary, 15_000));
+}
+
+#[test]
+fn a_server_that_hides_one_suffix_is_degraded_if_it_loses_another_that_clients_use() {
+    let other = [Entry, Entry];
+    let mut health = AddressHealth::default();
+    is_healthy_in_use(&mut health, &[Entry, Missing], &other);
+    health.observe(Observation::ShowedEntry);
+    assert!(is_healthy_beside(&mut health, &view(&[Missing, Missing]), &view(&other), 0), "while it is unused");
+    assert!(!is_healthy_in_use(&mut health, &[Missing, Missing], &other));
+    assert_eq!(health.entries_to_prove(b"uid=ann,dc=1"), ["dc=0"]);
+    for (suffix, is_healthy) in [("dc=1", false), ("dc=0", true)] {
+        for user in ["ann", "bob"] {
+            health.bind_answered(Some(format!("uid={user},{suffix}").as_bytes()));
+        }
+        assert_eq!(is_healthy_in_use(&mut health, &[Missing, Missing], &other), is_healthy, "{suffix}");
+    }
 }
 
 #[test]
