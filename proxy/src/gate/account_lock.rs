@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn members_keep_taking_turns_until_the_binds_that_waited_during_a_partition_have_been_sent() {
+    fn members_forward_guesses_only_in_their_own_time_slice_for_one_more_round_after_a_partition_ends() {
         let whole = report("b", &[("a", MemberState::Alive), ("c", MemberState::Alive)]);
         let pauses = [0, 399, 400].map(|since| pause(&whole, Some(Duration::from_millis(since)), Tick(0)));
         assert_eq!(pauses, [Some(SLICE), Some(SLICE), None]);

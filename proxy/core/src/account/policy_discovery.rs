@@ -517,7 +517,7 @@ mod tests {
     }
 
     #[test]
-    fn other_directories_are_not_recognised() {
+    fn policy_discovery_does_not_start_for_ad_lds_or_an_unknown_vendor() {
         let lightweight = entry(&[("supportedCapabilities", LIGHTWEIGHT)]);
         assert!(is_lightweight(&lightweight));
         for root in [lightweight, entry(&[("vendorName", "somebody")])] {

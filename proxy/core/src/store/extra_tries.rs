@@ -72,7 +72,8 @@ impl<W> BindCache<W> {
         for failure in self.all_failures(now) {
             let holds = now < failure.expires || failure.password_version.is_some();
             let good_until = self.shards.good_until(&failure.name, &failure.digest);
-            // Another member may have ended the cached failure already, and a phone may have failed again since.
+            // Keep failures from after the recovery. Another member may already have cleared those of the outage, and a
+            // phone's old password may have failed again since.
             let is_of_outage = failure.stamp.at() <= at && suspicion.covers(&failure, good_until, &ttls, now);
             if holds
                 && is_of_outage

@@ -109,9 +109,11 @@ impl NameFacts {
         if digest.password() == self.others_except { self.purged } else { self.purged.max(self.others_purged) }
     }
 
-    /// Returns the time of the last flush or password change. A clearing of failures that [`Self::join`] may have
-    /// created for an event that it had no room for does not count. Otherwise, a third successful password would let a
-    /// sprayed password through, which only an administrator may allow.
+    /// Returns the time of the last flush or password change.
+    ///
+    /// Only two successful passwords are kept. When [`Self::join`] drops a third, it stores its time in `purged`, which
+    /// then looks like a flush. That must not count here, because a flush lets a sprayed password through, and only an
+    /// administrator may allow that.
     pub(super) fn flushed_at(&self) -> Option<Tick> {
         self.purged.tick().filter(|_| self.purged > self.others_purged.max(self.successes[1].at))
     }

@@ -144,7 +144,7 @@ fn recovery_from_an_outage_of_several_ttls_takes_at_most_a_quarter_of_its_length
 }
 
 #[test]
-fn a_very_small_site_recovers_from_a_long_outage_when_the_first_ttl_ends() {
+fn with_only_three_users_the_failures_from_a_password_backend_outage_stay_cached_until_their_ttl_ends() {
     let mut site = Site::new(1, 3);
     site.refuse_all_for(600);
     assert!((600..2 * TTL as usize).contains(&site.time_to_recover()));

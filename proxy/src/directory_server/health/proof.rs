@@ -76,12 +76,12 @@ impl Proof {
         }
     }
 
-    /// Records a possible restart of the server.
+    /// Discards the evidence that the server merely hides its entries, if it may have restarted and it rejects the
+    /// service account. That rejection is the sign of a rebuilt server, so the health checks could not notice if this
+    /// server came back empty.
     ///
-    /// The evidence usually stays valid, because access rules outlast a restart. A primary that had to prove itself
-    /// again would be skipped after each restart, until the standby had rejected a client's write. The exception is a
-    /// server that rejects the service account. That rejection is the sign of a rebuilt server, so the checks could not
-    /// notice if this server came back empty.
+    /// Any other server keeps the evidence, because its access rules hide the same entries after a restart. Otherwise,
+    /// each restart would make such a primary look empty, and send its clients to the standby.
     pub(super) fn note_restart(&mut self, last: Option<&View>) {
         if last.is_some_and(|view| view.service_account == ServiceAccountView::Missing) {
             *self = Self::NONE;

@@ -118,7 +118,7 @@ fn failover_guarantees_hold_while_dns_rotates_servers_that_get_almost_no_traffic
 }
 
 #[test]
-fn failover_guarantees_hold_for_moves_to_a_server_without_anonymous_access() {
+fn failover_guarantees_hold_while_upstreams_change_and_one_server_hides_entries_from_anonymous() {
     let site = Site::of(&[Own; 2]).with_service_account().after(Event::CloseToAnonymous(1));
     enumerate(&site, BindsFirst, 2, |it| is_edit(it) || *it == Event::Becomes(0, Condition::Refusing));
 }
