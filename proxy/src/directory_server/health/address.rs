@@ -164,7 +164,8 @@ impl AddressHealth {
     /// answer from it.
     pub fn is_long_silent(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
         self.outage.is_some_and(|outage| {
-            let last_check = self.last_checks.as_ref().map_or(outage.since, |last_checks| last_checks.at);
+            // A server that has never answered is silent from the start of the first attempt, not from its timeout.
+            let last_check = self.last_checked().unwrap_or(outage.unanswered_since);
             outage.is_long_silence(last_check.max(last_heard), now)
         })
     }

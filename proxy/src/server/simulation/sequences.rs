@@ -25,7 +25,7 @@ const RARE_SEEDS: [u64; 7] = [
     20_270_104_111_042,
 ];
 /// Seeds of rare scenarios with varied kinds of servers and clients.
-const RARE_VARIED_SEEDS: [u64; 11] = [
+const RARE_VARIED_SEEDS: [u64; 12] = [
     20_270_105_110_667,
     20_270_105_102_688,
     20_270_105_117_987,
@@ -37,6 +37,7 @@ const RARE_VARIED_SEEDS: [u64; 11] = [
     20_270_105_305_102,
     20_270_105_403_788,
     20_270_108_001_313,
+    20_270_108_018_621,
 ];
 /// How long a scenario continues after its last event. It is long enough for every failover guarantee to apply, except
 /// the five-minute limit for leaving a removed server.

@@ -291,6 +291,14 @@ fn clients_wait_for_a_server_that_times_out_until_it_has_been_silent_for_25_seco
 }
 
 #[test]
+fn a_server_that_has_never_answered_counts_as_silent_from_the_start_of_the_first_attempt() {
+    let mut health = AddressHealth::default();
+    health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(13_000));
+    health.observe(Observation::Unanswered { since: ProcessTick(10_000) });
+    assert_eq!([34_999, 35_000].map(|now| health.is_long_silent(ProcessTick(0), ProcessTick(now))), [false, true]);
+}
+
+#[test]
 fn a_connection_opened_before_the_base_entry_disappeared_is_kept_until_a_request_fails() {
     let mut health = checked(&[Entry, Missing, Missing]);
     assert_eq!([4_999, 5_000].map(|opened| advice(&health, opened, 0, true, 16_000)), [Stay, Leave]);
