@@ -81,6 +81,8 @@ pub struct AddressHealth {
     pub(super) read_fault: Option<Degradation>,
     /// True from the first check that makes the server look empty, before a second check has confirmed that.
     looks_empty: bool,
+    /// True from [`Observation::ShowedEntryWithoutCsn`] until the server's entries change or it is degraded again.
+    is_tested_standby: bool,
     /// When the server last showed no sign of missing entries.
     last_complete: ProcessTick,
     /// True if another server has shown a `contextCSN` that this server lacks, so this one may not be fully replicated
@@ -349,7 +351,7 @@ impl AddressHealth {
     fn failed(&mut self, failure: Failure, policy: &HealthCheck, now: ProcessTick) {
         let outage = self.outage.insert(Outage::after(self.outage, failure, policy, now));
         if outage.may_be_restart(now) {
-            self.proof.note_restart(self.last_checks.as_ref().map(|it| &it.latest.answered));
+            self.proof = self.proof.after_restart(self.answered_view());
         }
     }
 
@@ -358,7 +360,8 @@ impl AddressHealth {
         let checks = LastChecks::after(self.last_checks.take(), view, began);
         let view = &checks.latest.answered;
         let before = checks.previous.as_ref().map(|previous| &previous.answered);
-        self.proof.note_check(before, view);
+        self.proof = self.proof.after_check(before, view);
+        self.is_tested_standby &= before.is_some_and(|before| before.has_same_entries(view));
         // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
         // been correct, and the negative cache would keep rejecting it although the replica is now complete.
         if before.is_some_and(|before| view.has_more_than(before)) {
@@ -379,7 +382,10 @@ impl AddressHealth {
     /// new clients to the standby. One check without a symptom makes the server healthy again.
     fn diagnose(&mut self, others: &[&ComparedViews], policy: &HealthCheck, now: ProcessTick) {
         let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
-        let has_lacked_entries = self.looks_empty || self.lacks_entries();
+        // An unused empty suffix must not bring back the primary's old `contextCSN` for comparison. A tested standby
+        // would be degraded again at each check, and each time its cached failures would be withdrawn.
+        let has_lacked_entries = (self.looks_empty && !self.is_tested_standby) || self.lacks_entries();
+        let hides_entries = self.proof == Proof::HasEntries;
         if !has_lacked_entries {
             self.last_complete = now;
         }
@@ -389,7 +395,7 @@ impl AddressHealth {
             |it: &&ComparedViews| it.latest.is_some() || self.last_complete.since(it.checked) < MAX_SERVER_PAUSE;
         let others: &[&ComparedViews] = &others.iter().copied().filter(is_witness).collect::<Vec<_>>();
         self.may_be_partial_copy = latest.lacks_context_csn_of(others);
-        let symptoms = latest.symptoms(others, has_lacked_entries, &self.proof);
+        let symptoms = latest.symptoms(others, has_lacked_entries, hides_entries);
         self.looks_empty = symptoms.iter().any(|symptom| symptom.diagnosis.degradation == Degradation::Empty);
         let partial = symptoms.iter().filter(|symptom| symptom.is_partial);
         self.failing_suffixes.replace(partial.map(|symptom| symptom.diagnosis.clone()));
@@ -397,7 +403,7 @@ impl AddressHealth {
         // A failing suffix on a server whose other suffixes work counts only while clients use it, see `suffix_use`.
         let matters = |it: &Symptom| !it.is_partial || self.failing_suffixes.is_in_use(&it.diagnosis, now);
         let earlier =
-            previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, &self.proof)).unwrap_or_default();
+            previous.as_ref().map(|it| it.symptoms(others, has_lacked_entries, hides_entries)).unwrap_or_default();
         let is_confirmed =
             policy.failure_threshold == 1 || self.check_diagnosis.is_some() || earlier.iter().any(matters);
         let [earlier_fault, fault] = [&earlier, &symptoms].map(|symptoms| {
@@ -411,6 +417,7 @@ impl AddressHealth {
         let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
         if found.as_ref().is_some_and(|it| it.degradation.lacks_entries()) && found != self.check_diagnosis {
             self.withdrawal.withdraw_all();
+            self.is_tested_standby = false;
         }
         self.has_failed_request &= found.is_some();
         self.check_diagnosis = found;
@@ -424,11 +431,9 @@ impl AddressHealth {
         // A login shows that entries are merely hidden only if the latest health check reported them as missing. If
         // that check got no answer, the server may have been populated since. It would then be mistaken for a server
         // that hides its entries, and would keep its clients if it is emptied again.
-        if let Some((name, checks)) = login.zip(self.last_checks.as_ref())
-            && checks.latest.seen.denies_something()
-            && self.awaits_proof()
-        {
-            self.proof.note_login(name, &checks.latest.answered);
+        let has_just_denied = self.last_checks.as_ref().is_some_and(|it| it.latest.seen.denies_something());
+        if let Some((name, view)) = login.zip(self.answered_view()).filter(|_| has_just_denied && self.awaits_proof()) {
+            self.proof = self.proof.after_login(name, view);
         }
     }
 
@@ -438,7 +443,7 @@ impl AddressHealth {
         // sign is that it rejects a password which another server accepts. If earlier logins still counted as evidence
         // that it has its entries, the empty server would get clients again after a minute.
         if self.failed_logins.degradation() == Some(Degradation::RefusesGoodPasswords) {
-            self.proof = Proof::NONE;
+            self.proof = Proof::None;
         }
     }
 
@@ -473,7 +478,7 @@ impl AddressHealth {
             Some(view) if view.service_account == ServiceAccountView::Missing => {
                 vec![String::from_utf8_lossy(name).into_owned()]
             }
-            Some(view) => self.proof.doubtful_bases(view).cloned().collect(),
+            Some(view) => view.missing_bases().cloned().collect(),
             None => Vec::new(),
         }
     }
@@ -488,7 +493,7 @@ impl AddressHealth {
     fn showed_entry_without_csn(&mut self) {
         if self.lacks_context_csn() {
             self.check_diagnosis = None;
-            self.looks_empty = false;
+            self.is_tested_standby = true;
         }
     }
 

@@ -5,7 +5,6 @@
 //! missing counts only if another server shows it.
 
 use super::degradation::{Degradation, Diagnosis};
-use super::proof::Proof;
 use super::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, answer_for};
 
 /// Something that is wrong with a server.
@@ -26,29 +25,29 @@ impl View {
     /// Returns why this server cannot replace the `working` ones. A symptom that they share is normal for the site, and
     /// does not count.
     pub fn obstacle_to_replacing(&self, working: &[&Self]) -> Option<Diagnosis> {
-        let usual: Vec<Symptom> = working.iter().flat_map(|view| view.symptoms(&[], &Proof::NONE)).collect();
-        let mut symptoms = self.symptoms(working, &Proof::NONE).into_iter().filter(|symptom| !symptom.is_partial);
+        let usual: Vec<Symptom> = working.iter().flat_map(|view| view.symptoms(&[], false)).collect();
+        let mut symptoms = self.symptoms(working, false).into_iter().filter(|symptom| !symptom.is_partial);
         symptoms.find(|own| usual.iter().all(|it| it.diagnosis != own.diagnosis)).map(|symptom| symptom.diagnosis)
     }
 
     /// Returns what is wrong with this server. `others` are the current health check results of the other servers.
-    /// `proof` tells which of the entries that this server reports as missing are merely hidden.
+    /// `hides_entries` is true if logins have shown that this server has the entries that it reports as missing.
     ///
     /// Only answers to the same identity are compared. The service account sees more than an anonymous client, so a
     /// server that was read anonymously would look empty compared with one that was read as the service account.
-    pub(super) fn symptoms(&self, others: &[&Self], proof: &Proof) -> Vec<Symptom> {
+    pub(super) fn symptoms(&self, others: &[&Self], hides_entries: bool) -> Vec<Symptom> {
         if self.is_unsynchronized {
             return vec![Degradation::NotSynchronized.into()];
         }
         let mut as_service_account = others.iter().filter_map(|other| other.as_service_account());
         let mut symptoms = match &self.service_account {
-            ServiceAccountView::LoggedIn(own) => self.symptoms_of_bases(own, as_service_account, proof),
+            ServiceAccountView::LoggedIn(own) => self.symptoms_of_bases(own, as_service_account, hides_entries),
             // If every server rejects the service account, the configuration is wrong and no server is to blame.
-            ServiceAccountView::Missing if *proof != Proof::HasEntries && as_service_account.next().is_some() => {
+            ServiceAccountView::Missing if !hides_entries && as_service_account.next().is_some() => {
                 vec![Degradation::Empty.into()]
             }
             ServiceAccountView::Missing | ServiceAccountView::Unknown | ServiceAccountView::Unanswered => {
-                self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), proof)
+                self.symptoms_of_bases(&self.anonymous, others.iter().map(|other| &other.anonymous), hides_entries)
             }
         };
         let bind_answer = self.bind_answer.and_then(|answer| match answer {
@@ -73,14 +72,12 @@ impl View {
         &self,
         own: &Bases,
         others: impl Iterator<Item = &'a Bases> + Clone,
-        proof: &Proof,
+        hides_entries: bool,
     ) -> Vec<Symptom> {
-        let works = |base: &String, answer: BaseAnswer| {
-            answer.proves_entry()
-                || answer == BaseAnswer::Unknown
-                || (answer == BaseAnswer::Missing && proof.covers(base))
+        let works = |answer: BaseAnswer| {
+            answer.proves_entry() || answer == BaseAnswer::Unknown || (answer == BaseAnswer::Missing && hides_entries)
         };
-        let is_any_working = own.iter().any(|(base, answer)| works(base, *answer));
+        let is_any_working = own.iter().any(|(_, answer)| works(*answer));
         let (mut found, mut has_healthy_base) = (Vec::new(), false);
         for (base, answer) in own {
             let mut elsewhere = others.clone().filter_map(|other| answer_for(other, base));
@@ -95,7 +92,7 @@ impl View {
                 }
                 BaseAnswer::Errs(code) => works_elsewhere.then_some(Degradation::BaseFails(code)),
                 BaseAnswer::Dropped => works_elsewhere.then_some(Degradation::Disconnects),
-                BaseAnswer::Missing => (works_elsewhere && !proof.covers(base)).then_some(Degradation::Empty),
+                BaseAnswer::Missing => (works_elsewhere && !hides_entries).then_some(Degradation::Empty),
                 BaseAnswer::Unsynchronized => {
                     elsewhere.any(|it| it == BaseAnswer::Synchronized).then_some(Degradation::Incomplete)
                 }
@@ -108,7 +105,7 @@ impl View {
             // A suffix that every server reports as missing is most likely hidden, and may well be the one that holds
             // the users. So it counts as working. Otherwise an unused empty database on the same server would take the
             // whole server out of use.
-            has_healthy_base |= degradation.is_none() && (works(base, *answer) || *answer == BaseAnswer::Missing);
+            has_healthy_base |= degradation.is_none() && (works(*answer) || *answer == BaseAnswer::Missing);
             found.extend(degradation.map(|degradation| Diagnosis { degradation, base: Some(base.clone()) }));
         }
         let is_partial = has_healthy_base && !self.has_configured_bases;
@@ -128,7 +125,7 @@ pub(super) mod tests {
 
     impl View {
         fn degradation(&self, others: &[&Self]) -> Option<Degradation> {
-            self.symptoms(others, &Proof::NONE).first().map(|symptom| symptom.diagnosis.degradation)
+            self.symptoms(others, false).first().map(|symptom| symptom.diagnosis.degradation)
         }
     }
 
@@ -170,15 +167,15 @@ pub(super) mod tests {
 
     #[test]
     fn one_failing_suffix_degrades_a_server_only_partly_if_another_works_and_no_base_dns_are_configured() {
-        let is_partial = |own: View, proof| {
-            let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], &proof);
+        let is_partial = |own: View, hides_entries| {
+            let symptoms = own.symptoms(&[&view(&[Synchronized, Synchronized])], hides_entries);
             symptoms.iter().map(|symptom| symptom.is_partial).collect::<Vec<_>>()
         };
-        assert_eq!(is_partial(view(&[Entry, Missing]), Proof::NONE), [true]);
-        assert_eq!(is_partial(View { has_configured_bases: true, ..view(&[Entry, Missing]) }, Proof::NONE), [false]);
-        assert_eq!(is_partial(view(&[Unsynchronized, Missing]), Proof::NONE), [false, false]);
-        assert_eq!(is_partial(view(&[Missing, Fails(52)]), Proof::HasEntries), [true]);
-        assert!(view(&[Missing, Missing]).symptoms(&[&view(&[Missing, Entry])], &Proof::NONE)[0].is_partial);
+        assert_eq!(is_partial(view(&[Entry, Missing]), false), [true]);
+        assert_eq!(is_partial(View { has_configured_bases: true, ..view(&[Entry, Missing]) }, false), [false]);
+        assert_eq!(is_partial(view(&[Unsynchronized, Missing]), false), [false, false]);
+        assert_eq!(is_partial(view(&[Missing, Fails(52)]), true), [true]);
+        assert!(view(&[Missing, Missing]).symptoms(&[&view(&[Missing, Entry])], false)[0].is_partial);
     }
 
     #[test]

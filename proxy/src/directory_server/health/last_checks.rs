@@ -8,7 +8,6 @@ use bindproxy_core::time::ProcessTick;
 
 use super::comparison::Symptom;
 use super::degradation::Degradation;
-use super::proof::Proof;
 use super::view::{ServiceAccountView, View};
 
 #[derive(Debug)]
@@ -70,7 +69,7 @@ impl Check {
     /// Returns true if one of the `others` that still responds has shown a `contextCSN` that this server lacks.
     pub(super) fn lacks_context_csn_of(&self, others: &[&ComparedViews]) -> bool {
         let responding: Vec<&View> = others.iter().filter(|it| it.latest.is_some()).map(|it| &it.answered).collect();
-        let symptoms = self.answered.symptoms(&responding, &Proof::HasEntries);
+        let symptoms = self.answered.symptoms(&responding, true);
         symptoms.iter().any(|it| it.diagnosis.degradation == Degradation::Incomplete && !it.is_partial)
     }
 
@@ -78,15 +77,20 @@ impl Check {
     ///
     /// The earlier answers of the `others` count only against a server that `has_lacked_entries` already. Otherwise, a
     /// change of the access rules would take the last working server out of use while another one stalls.
-    pub(super) fn symptoms(&self, others: &[&ComparedViews], has_lacked_entries: bool, proof: &Proof) -> Vec<Symptom> {
+    pub(super) fn symptoms(
+        &self,
+        others: &[&ComparedViews],
+        has_lacked_entries: bool,
+        hides_entries: bool,
+    ) -> Vec<Symptom> {
         let latest: Vec<&View> = others.iter().filter_map(|other| other.latest.as_ref()).collect();
         let mut symptoms = if has_lacked_entries {
-            self.symptoms_beside_all_answers(others, proof)
+            self.symptoms_beside_all_answers(others, hides_entries)
         } else {
-            self.answered.symptoms(&latest, proof)
+            self.answered.symptoms(&latest, hides_entries)
         };
         symptoms.retain(|symptom| symptom.diagnosis.degradation.lacks_entries());
-        let faults = self.seen.symptoms(&latest, proof).into_iter();
+        let faults = self.seen.symptoms(&latest, hides_entries).into_iter();
         symptoms.extend(
             faults.filter(|symptom| self.is_service_account_outdated || !symptom.diagnosis.degradation.lacks_entries()),
         );
@@ -96,12 +100,12 @@ impl Check {
     /// Until the service account has read this server, also compare with what the service account sees at the `others`.
     /// Otherwise, an empty replica that is down would become healthy when the other servers stop showing their entries
     /// to anonymous clients.
-    fn symptoms_beside_all_answers(&self, others: &[&ComparedViews], proof: &Proof) -> Vec<Symptom> {
+    fn symptoms_beside_all_answers(&self, others: &[&ComparedViews], hides_entries: bool) -> Vec<Symptom> {
         let mut views: Vec<View> = others.iter().map(|other| other.answered.clone()).collect();
         if matches!(self.answered.service_account, ServiceAccountView::Unknown | ServiceAccountView::Unanswered) {
             let seen_by_service_account = others.iter().filter_map(|other| other.answered.as_service_account());
             views.extend(seen_by_service_account.map(|bases| View { anonymous: bases.clone(), ..View::default() }));
         }
-        self.answered.symptoms(&Vec::from_iter(&views), proof)
+        self.answered.symptoms(&Vec::from_iter(&views), hides_entries)
     }
 }

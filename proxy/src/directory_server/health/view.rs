@@ -142,13 +142,6 @@ impl View {
         }
     }
 
-    /// Returns true if the server reports a base entry as missing that it has shown to the same identity `before`.
-    pub(super) fn has_lost_base_since(&self, before: &Self) -> bool {
-        let as_service_account = self.as_service_account().zip(before.as_service_account());
-        let (now, before) = as_service_account.unwrap_or((&self.anonymous, &before.anonymous));
-        before.iter().any(|(base, answer)| answer.proves_entry() && answer_for(now, base) == Some(BaseAnswer::Missing))
-    }
-
     /// Returns these check results with the `earlier` answer in place of each request that has timed out or met a
     /// server error. Such a request does not show that the entries have changed.
     pub(super) fn completed_by(&self, earlier: &Self) -> Self {

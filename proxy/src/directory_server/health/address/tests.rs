@@ -218,30 +218,26 @@ fn a_standby_without_a_context_csn_is_degraded_if_it_is_emptied_right_after_or_d
 fn a_tested_standby_with_an_unused_empty_suffix_stays_healthy_until_the_primary_recovers() {
     let own = view(&[Unsynchronized, Missing]);
     let primary = view(&[Synchronized, Entry]);
-    let stalled = ComparedViews { latest: Some(view(&[Unanswered(Duration::from_secs(3))])), ..shown(&primary) };
-    let mut standby = AddressHealth::default();
-    assert!(!is_healthy_beside(&mut standby, &own, &primary, 0));
-    assert!(!is_healthy_compared_with(&mut standby, &own, &stalled, 5_000));
-    standby.observe(Observation::ShowedEntryWithoutCsn);
-    assert!(is_healthy_compared_with(&mut standby, &own, &stalled, 10_000));
-    assert!(!is_healthy_beside(&mut standby, &own, &primary, 15_000));
+    for answers in [&[Unanswered(Duration::from_secs(3))][..], &[Fails(52), Entry]] {
+        let stalled = ComparedViews { latest: Some(view(answers)), ..shown(&primary) };
+        let mut standby = AddressHealth::default();
+        assert!(!is_healthy_beside(&mut standby, &own, &primary, 0));
+        assert!(!is_healthy_compared_with(&mut standby, &own, &stalled, 5_000));
+        standby.observe(Observation::ShowedEntryWithoutCsn);
+        for at in [10_000, 15_000] {
+            assert!(is_healthy_compared_with(&mut standby, &own, &stalled, at), "{answers:?}");
+        }
+        assert!(!is_healthy_beside(&mut standby, &own, &primary, 20_000));
+    }
 }
 
 #[test]
-fn a_server_that_hides_one_suffix_is_degraded_if_it_loses_another_that_clients_use() {
+fn a_server_that_hides_one_suffix_stays_healthy_when_it_begins_to_hide_another() {
     let other = [Entry, Entry];
     let mut health = AddressHealth::default();
     is_healthy_in_use(&mut health, &[Entry, Missing], &other);
     health.observe(Observation::ShowedEntry);
-    assert!(is_healthy_beside(&mut health, &view(&[Missing, Missing]), &view(&other), 0), "while it is unused");
-    assert!(!is_healthy_in_use(&mut health, &[Missing, Missing], &other));
-    assert_eq!(health.entries_to_prove(b"uid=ann,dc=1"), ["dc=0"]);
-    for (suffix, is_healthy) in [("dc=1", false), ("dc=0", true)] {
-        for user in ["ann", "bob"] {
-            health.bind_answered(Some(format!("uid={user},{suffix}").as_bytes()));
-        }
-        assert_eq!(is_healthy_in_use(&mut health, &[Missing, Missing], &other), is_healthy, "{suffix}");
-    }
+    assert!(is_healthy_in_use(&mut health, &[Missing, Missing], &other));
 }
 
 #[test]
