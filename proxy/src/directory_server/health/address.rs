@@ -81,8 +81,6 @@ pub struct AddressHealth {
     pub(super) read_fault: Option<Degradation>,
     /// True from the first check that makes the server look empty, before a second check has confirmed that.
     looks_empty: bool,
-    /// True from [`Observation::ShowedEntryWithoutCsn`] until the server's entries change or it is degraded again.
-    is_tested_standby: bool,
     /// When the server last showed no sign of missing entries.
     last_complete: ProcessTick,
     /// True if another server has shown a `contextCSN` that this server lacks, so this one may not be fully replicated
@@ -285,19 +283,27 @@ impl AddressHealth {
         self.last_failed_search.is_some_and(|at| at > self.last_worked.max(self.last_successful_search))
     }
 
-    pub fn lacks_context_csn(&self) -> bool {
+    /// Returns true if the server lacks its `contextCSN`, but no base entry.
+    ///
+    /// Only such a server may take over after [`Observation::ShowedEntryWithoutCsn`]. One that also reports a base entry
+    /// as missing does not count as [`Self::may_be_partial_copy`], so users that it has not replicated yet would be told
+    /// that their correct password is incorrect.
+    pub fn lacks_only_context_csn(&self) -> bool {
         self.degradation_by_checks() == Some(Degradation::Incomplete)
+            && self.answered_view().is_some_and(|view| view.missing_bases().next().is_none())
     }
 
     /// Returns true if the server responds and is degraded only because it lacks a `contextCSN`, so it may still have
     /// all entries.
     pub fn may_be_complete(&self) -> bool {
-        self.lacks_context_csn() && self.may_have_users()
+        self.degradation_by_checks() == Some(Degradation::Incomplete) && self.may_have_users()
     }
 
     /// Returns true if an anonymous search can show whether the server has its entries.
     pub fn can_be_tested_by_search(&self) -> bool {
-        self.may_be_complete() && self.answered_view().is_some_and(View::shows_base_to_anonymous)
+        self.lacks_only_context_csn()
+            && self.may_have_users()
+            && self.answered_view().is_some_and(View::shows_base_to_anonymous)
     }
 
     /// Returns true if the health checks read this entry as a base.
@@ -361,7 +367,6 @@ impl AddressHealth {
         let view = &checks.latest.answered;
         let before = checks.previous.as_ref().map(|previous| &previous.answered);
         self.proof = self.proof.after_check(before, view);
-        self.is_tested_standby &= before.is_some_and(|before| before.has_same_entries(view));
         // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
         // been correct, and the negative cache would keep rejecting it although the replica is now complete.
         if before.is_some_and(|before| view.has_more_than(before)) {
@@ -382,9 +387,7 @@ impl AddressHealth {
     /// new clients to the standby. One check without a symptom makes the server healthy again.
     fn diagnose(&mut self, others: &[&ComparedViews], policy: &HealthCheck, now: ProcessTick) {
         let Some(LastChecks { latest, previous, at, changed_after: _ }) = &self.last_checks else { return };
-        // An unused empty suffix must not bring back the primary's old `contextCSN` for comparison. A tested standby
-        // would be degraded again at each check, and each time its cached failures would be withdrawn.
-        let has_lacked_entries = (self.looks_empty && !self.is_tested_standby) || self.lacks_entries();
+        let has_lacked_entries = self.looks_empty || self.lacks_entries();
         let hides_entries = self.proof == Proof::HasEntries;
         if !has_lacked_entries {
             self.last_complete = now;
@@ -417,7 +420,6 @@ impl AddressHealth {
         let found = symptoms.into_iter().find(matters).filter(|_| is_confirmed).map(|symptom| symptom.diagnosis);
         if found.as_ref().is_some_and(|it| it.degradation.lacks_entries()) && found != self.check_diagnosis {
             self.withdrawal.withdraw_all();
-            self.is_tested_standby = false;
         }
         self.has_failed_request &= found.is_some();
         self.check_diagnosis = found;
@@ -491,10 +493,7 @@ impl AddressHealth {
 
     /// Ends the degraded state until another server shows a `contextCSN` again.
     fn showed_entry_without_csn(&mut self) {
-        if self.lacks_context_csn() {
-            self.check_diagnosis = None;
-            self.is_tested_standby = true;
-        }
+        self.check_diagnosis.take_if(|diagnosis| diagnosis.degradation == Degradation::Incomplete);
     }
 
     /// Ends the degraded states that have expired. Returns the failed binds that must be withdrawn from the negative

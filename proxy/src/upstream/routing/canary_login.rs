@@ -120,7 +120,7 @@ impl Routing {
 /// decided before the reads, because the server may lose its entries while a response is on its way.
 fn entry_tests(health: &AddressHealth, name: &[u8]) -> Vec<(String, Observation<'static>)> {
     let mut tests = Vec::from_iter(health.entries_to_prove(name).into_iter().map(|it| (it, Observation::ShowedEntry)));
-    if health.lacks_context_csn() {
+    if health.lacks_only_context_csn() {
         tests.push((String::from_utf8_lossy(name).into_owned(), Observation::ShowedEntryWithoutCsn));
     }
     tests

@@ -215,19 +215,12 @@ fn a_standby_without_a_context_csn_is_degraded_if_it_is_emptied_right_after_or_d
 }
 
 #[test]
-fn a_tested_standby_with_an_unused_empty_suffix_stays_healthy_until_the_primary_recovers() {
-    let own = view(&[Unsynchronized, Missing]);
-    let primary = view(&[Synchronized, Entry]);
-    for answers in [&[Unanswered(Duration::from_secs(3))][..], &[Fails(52), Entry]] {
-        let stalled = ComparedViews { latest: Some(view(answers)), ..shown(&primary) };
+fn a_standby_without_a_context_csn_is_not_tested_with_a_users_entry_while_a_base_entry_is_missing() {
+    for (second, is_tested) in [(Missing, false), (Entry, true)] {
         let mut standby = AddressHealth::default();
-        assert!(!is_healthy_beside(&mut standby, &own, &primary, 0));
-        assert!(!is_healthy_compared_with(&mut standby, &own, &stalled, 5_000));
-        standby.observe(Observation::ShowedEntryWithoutCsn);
-        for at in [10_000, 15_000] {
-            assert!(is_healthy_compared_with(&mut standby, &own, &stalled, at), "{answers:?}");
-        }
-        assert!(!is_healthy_beside(&mut standby, &own, &primary, 20_000));
+        assert!(!is_healthy_in_use(&mut standby, &[Unsynchronized, second], &[Synchronized, second]));
+        assert_eq!(standby.lacks_only_context_csn(), is_tested);
+        assert_eq!(standby.can_be_tested_by_search(), is_tested);
     }
 }
 
