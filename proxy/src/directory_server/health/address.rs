@@ -165,8 +165,10 @@ impl AddressHealth {
     pub fn is_long_silent(&self, last_heard: ProcessTick, now: ProcessTick) -> bool {
         self.outage.is_some_and(|outage| {
             // A server that has never answered is silent from the start of the first attempt, not from its timeout.
-            let last_check = self.last_checked().unwrap_or(outage.unanswered_since);
-            outage.is_long_silence(last_check.max(last_heard), now)
+            // At any other, the oldest unanswered request may be a slow search from before a short pause. Without
+            // health checks, counting from that search would close the port and disconnect its client.
+            let began = if self.has_answered(last_heard) { outage.since } else { outage.unanswered_since };
+            outage.is_long_silence(self.last_checked().unwrap_or(began).max(last_heard), now)
         })
     }
 
@@ -183,6 +185,11 @@ impl AddressHealth {
 
     pub fn has_worked(&self) -> bool {
         self.has_worked
+    }
+
+    /// Returns true if the proxy or a client has ever got an answer. Without health checks, only clients may have.
+    pub fn has_answered(&self, last_heard: ProcessTick) -> bool {
+        self.has_worked || last_heard > ProcessTick(0)
     }
 
     /// Returns true if the address is down because TLS fails, for example with a certificate that has expired.

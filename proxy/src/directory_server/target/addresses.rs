@@ -268,7 +268,7 @@ impl Addresses {
         let known = self.0.lock();
         let works = |address: &Arc<Address>| {
             let health = address.health();
-            !health.has_recent_failure() && (health.has_worked() || address.last_heard() > ProcessTick(0))
+            !health.has_recent_failure() && health.has_answered(address.last_heard())
         };
         !known.is_name_gone && known.listed.iter().any(works)
     }

@@ -288,6 +288,20 @@ fn a_server_that_has_never_answered_counts_as_silent_from_the_start_of_the_first
 }
 
 #[test]
+fn without_health_checks_a_slow_search_from_before_a_pause_does_not_count_as_silence() {
+    for (is_probed, last_heard) in [(true, 0), (false, 1_000)] {
+        let mut health = AddressHealth::default();
+        if is_probed {
+            health.observe(Observation::Answered);
+        }
+        health.failed(Failure::Timeout, &HealthCheck::default(), ProcessTick(30_000));
+        health.observe(Observation::Unanswered { since: ProcessTick(2_000) });
+        let is_long_silent = |now| health.is_long_silent(ProcessTick(last_heard), ProcessTick(now));
+        assert_eq!([54_999, 55_000].map(is_long_silent), [false, true], "{is_probed}");
+    }
+}
+
+#[test]
 fn a_connection_opened_before_the_base_entry_disappeared_is_kept_until_a_request_fails() {
     let mut health = checked(&[Entry, Missing, Missing]);
     assert_eq!([4_999, 5_000].map(|opened| advice(&health, opened, 0, true, 16_000)), [Stay, Leave]);
