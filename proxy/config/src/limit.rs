@@ -53,18 +53,18 @@ fn count_values(text: &str) -> usize {
     let mut open_collections = Vec::new();
     for (event, _) in Parser::new_from_str(text).map_while(Result::ok) {
         match event {
-            Event::Scalar(_, _, anchor, _) => {
+            Event::Scalar { anchor_id: anchor, .. } => {
                 size_by_anchor.insert(anchor, 1);
                 count += 1;
             }
-            Event::SequenceStart(_, anchor, _) | Event::MappingStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id: anchor, .. } | Event::MappingStart { anchor_id: anchor, .. } => {
                 open_collections.push((anchor, count));
                 count += 1;
             }
-            Event::SequenceEnd | Event::MappingEnd => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                 size_by_anchor.extend(open_collections.pop().map(|(anchor, before)| (anchor, count - before)));
             }
-            Event::Alias(anchor) => count += size_by_anchor.get(&anchor).unwrap_or(&0),
+            Event::Alias { anchor_id: anchor, .. } => count += size_by_anchor.get(&anchor).unwrap_or(&0),
             _ => {}
         }
         if count > MAX_VALUES || open_collections.len() > MAX_DEPTH_LEVELS {

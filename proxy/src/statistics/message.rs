@@ -66,7 +66,8 @@ pub(super) struct LockedPerson {
 
 pub(super) fn encoded(message: &impl Serialize) -> Vec<u8> {
     // Cannot fail: the length of every list in these types is known.
-    postcard::to_extend(message, vec![MARK]).unwrap_or_default()
+    let mut bytes = vec![MARK];
+    postcard::to_extend(message, &mut bytes).map(|()| bytes).unwrap_or_default()
 }
 
 pub(super) fn decoded<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {

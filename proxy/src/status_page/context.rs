@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use bindproxy_help_desk::api::{StatusReport, UpstreamReport};
 use bindproxy_help_desk::words::NOT_RESPONDING;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Connect;
 use super::sent_forms::SentForms;
@@ -47,7 +47,7 @@ impl Page {
         status: StatusCode,
         title: &str,
         visitor: Option<&Visitor>,
-        contents: &Markup,
+        contents: &Html,
     ) -> Response {
         let report = self.api.status();
         let frame = Frame {
@@ -90,7 +90,7 @@ impl Page {
         status
     }
 
-    pub(super) fn found(&self, title: &str, visitor: &Visitor, contents: &Markup) -> Response {
+    pub(super) fn found(&self, title: &str, visitor: &Visitor, contents: &Html) -> Response {
         self.shown(StatusCode::OK, title, Some(visitor), &html! { (forms::search(None)) (contents) })
     }
 

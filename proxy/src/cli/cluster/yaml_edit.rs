@@ -128,11 +128,11 @@ fn nodes(text: &str) -> Option<Vec<Node>> {
     for parsed in Parser::new_from_str(text) {
         let (event, span) = parsed.ok()?;
         let form = match &event {
-            Event::Scalar(..) => Form::Scalar,
-            Event::MappingStart(StructureStyle::Block, ..) => Form::BlockMapping,
-            Event::MappingStart(StructureStyle::Flow, ..) => Form::FlowMapping,
-            Event::SequenceStart(..) | Event::Alias(_) => Form::Other,
-            Event::MappingEnd | Event::SequenceEnd => {
+            Event::Scalar { .. } => Form::Scalar,
+            Event::MappingStart { style: StructureStyle::Block, .. } => Form::BlockMapping,
+            Event::MappingStart { style: StructureStyle::Flow, .. } => Form::FlowMapping,
+            Event::SequenceStart { .. } | Event::Alias { .. } => Form::Other,
+            Event::MappingEnd { .. } | Event::SequenceEnd { .. } => {
                 parents.pop();
                 continue;
             }
@@ -147,7 +147,7 @@ fn nodes(text: &str) -> Option<Vec<Node>> {
             }
             Some(Parent::Mapping { path, key }) => match (key.take(), &event) {
                 (Some((name, bytes)), _) => (joined(path, &name), Some(bytes)),
-                (None, Event::Scalar(name, ..)) => {
+                (None, Event::Scalar { value: name, .. }) => {
                     *key = Some((name.to_string(), bytes));
                     continue;
                 }
@@ -155,8 +155,8 @@ fn nodes(text: &str) -> Option<Vec<Node>> {
             },
         };
         match event {
-            Event::MappingStart(..) => parents.push(Parent::Mapping { path: path.clone(), key: None }),
-            Event::SequenceStart(..) => parents.push(Parent::Sequence { path: path.clone(), length: 0 }),
+            Event::MappingStart { .. } => parents.push(Parent::Mapping { path: path.clone(), key: None }),
+            Event::SequenceStart { .. } => parents.push(Parent::Sequence { path: path.clone(), length: 0 }),
             _ => {}
         }
         nodes.push(Node { path, key, bytes, form });

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_help_desk::api::{Explanation, Finding, Person};
 use bindproxy_help_desk::words::NOT_THE_CAUSE;
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use super::forms::query;
 use super::{devices, remembered};
@@ -52,7 +52,7 @@ impl Mark {
         }
     }
 
-    fn picture(self) -> Markup {
+    fn picture(self) -> Html {
         let paths = match self {
             Self::Good => r#"<path d="M5 13l4 4L19 7"/>"#,
             Self::Warn => r#"<path d="M12 5v9"/><path d="M12 18.5v.5"/>"#,
@@ -62,13 +62,13 @@ impl Mark {
         html! {
             span.mark aria-hidden="true" {
                 svg width="18" height="18" viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2.5"
-                    stroke-linecap="round" stroke-linejoin="round" { (PreEscaped(paths)) }
+                    stroke-linecap="round" stroke-linejoin="round" { (Html::from_already_escaped_const(paths)) }
             }
         }
     }
 }
 
-pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration) -> Markup {
+pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration) -> Html {
     let mark = Mark::of(explanation);
     let has_remedy =
         !explanation.entries.is_empty() || explanation.finding == Finding::Throttled || explanation.block.is_some();
@@ -105,7 +105,7 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
     }
 }
 
-fn heading(Explanation { headline, sentence, .. }: &Explanation) -> Markup {
+fn heading(Explanation { headline, sentence, .. }: &Explanation) -> Html {
     let parts = headline.as_ref().and_then(|headline| Some((headline, sentence.strip_prefix(headline)?)));
     html! {
         @match parts {
@@ -115,7 +115,7 @@ fn heading(Explanation { headline, sentence, .. }: &Explanation) -> Markup {
     }
 }
 
-fn who(person: &Person) -> Markup {
+fn who(person: &Person) -> Html {
     let Person { login, mail, .. } = person;
     html! {
         p.who {
@@ -127,7 +127,7 @@ fn who(person: &Person) -> Markup {
 }
 
 /// Renders what the directories report about the account, as far as it explains the summary sentence above.
-fn account(explanation: &Explanation, now: Duration) -> Markup {
+fn account(explanation: &Explanation, now: Duration) -> Html {
     let accounts = || explanation.directories.iter().filter_map(|directory| directory.account.as_ref());
     let is_rejected = explanation
         .devices
@@ -158,7 +158,7 @@ fn account(explanation: &Explanation, now: Duration) -> Markup {
 
 /// Renders one step of the advice. If the step ends with the unlock command, or with the configured hint for finding a
 /// device, that ending is formatted as code.
-fn with_code(step: &str, explanation: &Explanation) -> Markup {
+fn with_code(step: &str, explanation: &Explanation) -> Html {
     let places = explanation.elsewhere.iter().flat_map(|elsewhere| &elsewhere.places).map(|place| &place.hint);
     let blocked = explanation.block.iter().flat_map(|block| &block.sources).map(|source| &source.hint);
     let hints = explanation.devices.iter().map(|device| &device.hint).chain(places).chain(blocked).flatten();

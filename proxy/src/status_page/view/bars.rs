@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_help_desk::api::DayReport;
-use maud::{Markup, html};
+use maud::{Html, html};
 use time::{Date, OffsetDateTime};
 
 use crate::status_page::words::number;
@@ -15,7 +15,7 @@ const DAY_WIDTH: f64 = 20.0;
 const HEIGHT: f64 = 34.0;
 
 /// Draws a bar for the `count` of each day. `what` names the counted thing for screen readers.
-pub(super) fn week(days: &[DayReport], now: Duration, what: &str, count: impl Fn(&DayReport) -> u64) -> Markup {
+pub(super) fn week(days: &[DayReport], now: Duration, what: &str, count: impl Fn(&DayReport) -> u64) -> Html {
     let today = i64::try_from(now.as_secs()).unwrap_or_default();
     let dates = (0..DAYS)
         .rev()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bindproxy_help_desk::api::Explanation;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::forms::query;
 use super::frame::token;
@@ -17,7 +17,7 @@ pub(in crate::status_page) fn who(name: &str, explained: Option<&Explanation>) -
     shortened(&person.map_or_else(|| name.to_owned(), ToString::to_string)).into_owned()
 }
 
-pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor: &Visitor) -> Markup {
+pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor: &Visitor) -> Html {
     html! {
         section.card id="answer" aria-labelledby="a" {
             h1 id="a" { "Clear the cached failures for " (who) "?" }
@@ -41,7 +41,7 @@ pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor
 
 /// Returns the beginning of the page title and the card that reports the result of clearing cached failures. The card
 /// is shown above the updated section about the user.
-pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Markup) {
+pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Html) {
     let title = match outcome {
         Outcome::Cleared { .. } => "Cleared",
         Outcome::NoMatch => "Nothing to clear",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_core::stats::ACTIVE_FOR;
 use bindproxy_help_desk::api::{Offenders, Origin};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::forms::{query, with_login};
 use crate::admin::answers::MAX_LOOKUPS_PER_REQUEST;
@@ -46,7 +46,7 @@ fn habit(origin: &Origin<'_>) -> Option<String> {
     })
 }
 
-pub(super) fn card(origin: &Origin<'_>) -> Markup {
+pub(super) fn card(origin: &Origin<'_>) -> Html {
     let (device, earlier) = (origin.total(), origin.addresses().iter().skip(1).count() as u64);
     let is_persistent = origin.repeats() || origin.guesses();
     let has_ended = device.last_seen_seconds_ago > ACTIVE_FOR.as_secs();
@@ -82,7 +82,7 @@ pub(super) fn card(origin: &Origin<'_>) -> Markup {
 }
 
 /// Lists the accounts that get old passwords or guesses. Above `most` rows, a link leads to the others.
-pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>, now: Duration) -> Markup {
+pub(in crate::status_page) fn people(offenders: &Offenders, title: &str, most: Option<usize>, now: Duration) -> Html {
     let mut senders = Origin::by_password(&offenders.offenders);
     senders.retain(|sender| sender.repeats() || sender.guesses());
     let mut accounts = Origin::by_account(senders.iter().flat_map(Origin::entries).copied());
@@ -138,7 +138,7 @@ fn headcount(accounts: &[Origin<'_>]) -> String {
     }
 }
 
-fn row(account: &Origin<'_>) -> Markup {
+fn row(account: &Origin<'_>) -> Html {
     let (device, places) = (account.total(), Origin::by_place(account.entries().iter().copied()));
     html! {
         tr {
@@ -167,7 +167,7 @@ fn row(account: &Origin<'_>) -> Markup {
 }
 
 /// Renders a note that the result is incomplete because these members are missing from it.
-pub(super) fn missing(members: &[String]) -> Markup {
+pub(super) fn missing(members: &[String]) -> Html {
     html! {
         @if !members.is_empty() {
             p.soft { "These proxies did not answer, so something may be missing: " (members.join(", ")) "." }

@@ -1,12 +1,12 @@
 //! The forms: search, choose a user, and sign in.
 
 use bindproxy_help_desk::api::{People, Person};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::status_page::words::{self, shortened};
 
 /// The search form at the top of each page. It has the focus if no name was entered yet.
-pub(in crate::status_page) fn search(name: Option<&str>) -> Markup {
+pub(in crate::status_page) fn search(name: Option<&str>) -> Html {
     const LABEL: &str = "Who cannot log in? Login, name, or email";
     html! {
         form.find action="/status" role="search" {
@@ -18,7 +18,7 @@ pub(in crate::status_page) fn search(name: Option<&str>) -> Markup {
 }
 
 /// The people who match what was typed.
-pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
+pub(in crate::status_page) fn choice(name: &str, people: &People) -> Html {
     html! {
         section.card id="answer" aria-labelledby="a" {
             div.head {
@@ -32,13 +32,13 @@ pub(in crate::status_page) fn choice(name: &str, people: &People) -> Markup {
 }
 
 /// Says that no user has the name, and lists users with similar names.
-pub(super) fn similar(title: &str, people: &[Person]) -> Markup {
+pub(super) fn similar(title: &str, people: &[Person]) -> Html {
     html! {
         section.card id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { "Did you mean someone else?" } (list(people)) }
     }
 }
 
-fn list(people: &[Person]) -> Markup {
+fn list(people: &[Person]) -> Html {
     html! {
         table {
             thead { tr { th { "User" } th { "Email or name in the directory" } } }
@@ -52,12 +52,12 @@ fn list(people: &[Person]) -> Markup {
 }
 
 /// Links to the page about a user, and adds the login name unless the link text shows it.
-pub(super) fn with_login(person: &Person) -> Markup {
+pub(super) fn with_login(person: &Person) -> Html {
     html! { (link_to(person)) @if let Some(login) = person.other_login() { small { (shortened(login)) } } }
 }
 
 /// Links by the DN, because a name or a login may match several people.
-fn link_to(person: &Person) -> Markup {
+fn link_to(person: &Person) -> Html {
     html! { a href=(query("/status", &person.dn)) { (shortened(person.name())) } }
 }
 
@@ -66,7 +66,7 @@ pub(in crate::status_page) fn query(path: &str, name: &str) -> String {
     format!("{path}?name={}", percent_encoding::utf8_percent_encode(name, percent_encoding::NON_ALPHANUMERIC))
 }
 
-pub(in crate::status_page) fn sign_in(next: &str, name: &str, form_token: &str, error: Option<&str>) -> Markup {
+pub(in crate::status_page) fn sign_in(next: &str, name: &str, form_token: &str, error: Option<&str>) -> Html {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" {
             h1 id="a" { "Sign in" }
@@ -88,14 +88,14 @@ pub(in crate::status_page) fn sign_in(next: &str, name: &str, form_token: &str, 
 }
 
 /// A page that shows only a message.
-pub(in crate::status_page) fn message(title: &str, text: &str) -> Markup {
+pub(in crate::status_page) fn message(title: &str, text: &str) -> Html {
     html! {
         section.card.narrow id="answer" aria-labelledby="a" { h1 id="a" { (title) } p { (text) } }
     }
 }
 
 /// Redirects the browser to `path` immediately.
-pub(in crate::status_page) fn go_on(path: &str) -> Markup {
+pub(in crate::status_page) fn go_on(path: &str) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {

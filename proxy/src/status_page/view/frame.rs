@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bindproxy_help_desk::words::rfc3339;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::status_page::visitor::Visitor;
 
@@ -37,7 +37,7 @@ pub(in crate::status_page) enum Logins {
 }
 
 impl Frame {
-    pub(in crate::status_page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Markup) -> Markup {
+    pub(in crate::status_page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Html) -> Html {
         let Self { cluster, logins, now } = self;
         let cluster = cluster.as_deref();
         let body = html! {
@@ -64,7 +64,7 @@ impl Frame {
 }
 
 /// Returns a whole document.
-pub(in crate::status_page) fn document(title: &str, body: &Markup) -> Markup {
+pub(in crate::status_page) fn document(title: &str, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -74,7 +74,7 @@ pub(in crate::status_page) fn document(title: &str, body: &Markup) -> Markup {
                 meta name="color-scheme" content="light dark";
                 title { (title) " · bindproxy" }
                 link rel="icon" type="image/svg+xml" href="/status/icon.svg";
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body { (body) }
         }
@@ -86,7 +86,7 @@ fn readable(unix_seconds: i64) -> String {
     rfc3339(unix_seconds).replace('T', " ").replace('Z', " UTC")
 }
 
-fn session(visitor: &Visitor, logins: Logins) -> Markup {
+fn session(visitor: &Visitor, logins: Logins) -> Html {
     html! {
         div.session {
             span.health {
@@ -108,10 +108,10 @@ fn session(visitor: &Visitor, logins: Logins) -> Markup {
 }
 
 /// Returns the hidden field with the CSRF token, which proves that a form comes from one of our pages.
-pub(super) fn token(visitor: &Visitor) -> Markup {
+pub(super) fn token(visitor: &Visitor) -> Html {
     html! { input type="hidden" name="token" value=(visitor.form_token); }
 }
 
-const SHIELD: PreEscaped<&str> = PreEscaped(
+const SHIELD: Html = Html::from_already_escaped_const(
     r#"<svg width="22" height="22" viewBox="0 0 24 24" fill="none" stroke="currentColor" stroke-width="2" stroke-linecap="round" aria-hidden="true"><path d="M12 3l7 3v5c0 5-3 8-7 10-4-2-7-5-7-10V6z"/><path d="M9 12l2 2 4-4"/></svg>"#,
 );

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_help_desk::api::{ClusterReport, Report, ShadowReport, SprayReport, StatusReport, UpstreamReport};
 use bindproxy_status::{MemberState, PodStatus, Safety, UpstreamHealth};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::bars;
 use crate::status_page::words;
@@ -26,7 +26,7 @@ impl Spraying {
     }
 }
 
-pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spraying>) -> Markup {
+pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spraying>) -> Html {
     html! {
         section.card aria-labelledby="s" {
             div.head { h2 id="s" { "Are logins working?" } }
@@ -55,7 +55,7 @@ pub(in crate::status_page) fn logins(status: &StatusReport, spraying: Option<Spr
     }
 }
 
-fn directory(upstream: &UpstreamReport) -> Markup {
+fn directory(upstream: &UpstreamReport) -> Html {
     html! {
         li {
             span { (upstream.name) }
@@ -67,7 +67,7 @@ fn directory(upstream: &UpstreamReport) -> Markup {
     }
 }
 
-fn proxies(cluster: &ClusterReport) -> Markup {
+fn proxies(cluster: &ClusterReport) -> Html {
     let is_missing = |name: &str| cluster.missing.iter().any(|missing| missing.name == name);
     let others = cluster.members.iter().filter(|member| member.state != MemberState::Left && !is_missing(&member.name));
     let (alive, all): (Vec<_>, usize) = (
@@ -86,7 +86,7 @@ fn proxies(cluster: &ClusterReport) -> Markup {
 }
 
 /// Renders the card that says whether users are protected from lockouts. It links to the details in [`arithmetic`].
-pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Markup {
+pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: Duration) -> Html {
     let Report { total, by_day, .. } = report;
     let since = report.counted_since.as_ref();
     let worst = Safety::worst(pod.upstreams.iter().filter_map(|upstream| upstream.lockout));
@@ -112,7 +112,7 @@ pub(in crate::status_page) fn protection(report: &Report, pod: &PodStatus, now: 
     }
 }
 
-fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Markup {
+fn shadow_report(shadow: &ShadowReport, report: &Report, now: Duration) -> Html {
     let since = shadow.since.as_ref().or(report.counted_since.as_ref());
     html! {
         (headline_count(shadow.right_passwords, ["correct password", "would have been rejected"], report, since, now))
@@ -135,7 +135,7 @@ fn headline_count(
     report: &Report,
     since: Option<&String>,
     now: Duration,
-) -> Markup {
+) -> Html {
     html! {
         div.big {
             @if report.at_least && report.total.lockouts_prevented.is_some() { small { "at least" } " " }
@@ -148,7 +148,7 @@ fn headline_count(
     }
 }
 
-fn tag(safety: Safety) -> Markup {
+fn tag(safety: Safety) -> Html {
     html! {
         @if safety.is_safe() { span.tag.good { "Safe" } }
         @else if safety.is_at_risk() || matches!(safety, Safety::Shadow | Safety::Bypass) { span.tag.bad { "Not safe" } }
@@ -162,7 +162,7 @@ fn sentence(safety: Safety) -> String {
     format!("{}.", words::capitalised(&safety.to_string()))
 }
 
-pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Markup {
+pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Html {
     html! {
         section.card id="answer" aria-labelledby="a" {
             h1 id="a" { "Can an old password lock a user out?" }
@@ -179,7 +179,7 @@ pub(in crate::status_page) fn arithmetic(pod: &PodStatus) -> Markup {
     }
 }
 
-fn arithmetic_of(upstream: &UpstreamHealth) -> Markup {
+fn arithmetic_of(upstream: &UpstreamHealth) -> Html {
     html! {
         tr {
             td { (upstream.name) }

@@ -2,7 +2,7 @@
 
 use bindproxy_help_desk::api::{BlockedAccount, LockedAccount, LockedAccounts};
 use bindproxy_help_desk::words::locks_may_be_missing;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::devices::place;
 use super::forms::with_login;
@@ -11,7 +11,7 @@ use crate::status_page::words;
 /// The maximum number of sources in a table row. The page about the user shows all of them.
 const MAX_SOURCES_PER_ROW: usize = 3;
 
-pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Markup {
+pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Html {
     let LockedAccounts { accounts, truncated, truncated_by, error, blocked, more_blocked, unlisted_blocked: _ } =
         locked;
     let only_blocked = blocked.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
@@ -44,7 +44,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Mar
     }
 }
 
-fn blocked_row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -> Markup {
+fn blocked_row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -> Html {
     html! {
         tr {
             td { (with_login(person)) }
@@ -56,7 +56,7 @@ fn blocked_row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -
     }
 }
 
-fn row(account: &LockedAccount) -> Markup {
+fn row(account: &LockedAccount) -> Html {
     let causes = account.causes();
     let LockedAccount { person, account, finding: _, sentence: _, cause, devices: _ } = account;
     html! {

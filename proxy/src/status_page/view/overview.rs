@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_help_desk::api::{Explanation, LockedAccounts, Offender, Offenders, Report, StatusReport, Unresolved};
 use bindproxy_status::PodStatus;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{answer, clearing, devices, forms, health, locked};
 use crate::status_page::receipt::Receipt;
@@ -33,7 +33,7 @@ pub(in crate::status_page) struct Overview<'a> {
 
 impl Overview<'_> {
     /// Returns the title and the contents of the page.
-    pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Markup) {
+    pub(in crate::status_page) fn page(self, visitor: &Visitor) -> (String, Html) {
         let Self { name, explained, receipt, mut locked, mut offenders, status, pod, spraying, report, now } = self;
         let [who_is_locked, which_accounts] = match &explained {
             Some(Ok(_)) => ["Who else is locked out?", "Which other accounts receive old passwords or guesses?"],
@@ -75,7 +75,7 @@ impl Overview<'_> {
 }
 
 /// Returns the title and the contents of the page for a user who was not found.
-fn unknown(name: &str, unresolved: &Unresolved) -> (String, Markup) {
+fn unknown(name: &str, unresolved: &Unresolved) -> (String, Html) {
     let short = shortened(name);
     let (title, advice) = match unresolved {
         Unresolved::Several(people) if people.people.is_empty() => {

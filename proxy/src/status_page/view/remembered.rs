@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use bindproxy_help_desk::api::{AccountReport, DirectoryReport, ExplainedEntry, Explanation};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::devices::missing;
 use crate::status_page::words;
 
-pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
+pub(super) fn details(explanation: &Explanation, now: Duration) -> Html {
     html! {
         details {
             summary { "Cache and directory details" }
@@ -31,7 +31,7 @@ pub(super) fn details(explanation: &Explanation, now: Duration) -> Markup {
     }
 }
 
-fn row(entry: &ExplainedEntry) -> Markup {
+fn row(entry: &ExplainedEntry) -> Html {
     html! {
         tr {
             td data-l="Cached" { (words::ago(entry.age_seconds)) }
@@ -42,7 +42,7 @@ fn row(entry: &ExplainedEntry) -> Markup {
     }
 }
 
-fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
+fn directory_row(directory: &DirectoryReport, now: Duration) -> Html {
     let DirectoryReport { upstream, account, error } = directory;
     html! {
         li {
@@ -66,7 +66,7 @@ fn directory_row(directory: &DirectoryReport, now: Duration) -> Markup {
 
 /// Destructures every field, so that a newly added reason why an account cannot log in is not silently shown as "Open"
 /// (not locked).
-fn state(account: &AccountReport) -> Markup {
+fn state(account: &AccountReport) -> Html {
     let AccountReport {
         disabled,
         locked,
