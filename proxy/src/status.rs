@@ -3,6 +3,7 @@
 //! Only the process's [`Readiness`] depends on the upstreams. If all directories are down, the proxy still answers from
 //! its cache, so it must stay in its Service.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -54,6 +55,8 @@ pub struct ConfigState {
 pub struct Status {
     started: ProcessTick,
     listening: AtomicBool,
+    /// The listeners that should accept clients but cannot, by name, with the reason.
+    lost_listeners: Mutex<BTreeMap<String, String>>,
     draining: AtomicBool,
     readiness: Mutex<Readiness>,
     /// When the last successful health check of a healthy server began.
@@ -72,6 +75,7 @@ impl Status {
         Self {
             started,
             listening: AtomicBool::new(false),
+            lost_listeners: Mutex::default(),
             draining: AtomicBool::new(false),
             readiness: Mutex::default(),
             last_check: Mutex::default(),
@@ -106,6 +110,25 @@ impl Status {
         self.listening.store(true, Ordering::Release);
     }
 
+    /// Records why a listener that was open cannot accept clients any more.
+    pub fn note_listener_lost(&self, name: &str, reason: String) {
+        self.lost_listeners.lock().insert(name.to_owned(), reason);
+    }
+
+    pub fn note_listener_open(&self, name: &str) {
+        self.lost_listeners.lock().remove(name);
+    }
+
+    pub fn has_lost_listener(&self) -> bool {
+        !self.lost_listeners.lock().is_empty()
+    }
+
+    /// Returns a warning for each listener that cannot be reopened.
+    pub fn listener_warnings(&self) -> Vec<String> {
+        let lost = self.lost_listeners.lock();
+        lost.iter().map(|(name, reason)| format!("the listener {name} cannot be reopened: {reason}")).collect()
+    }
+
     /// Records that the process drains, which cannot be undone.
     pub fn set_draining(&self) {
         self.draining.store(true, Ordering::Release);
@@ -122,7 +145,7 @@ impl Status {
 
     /// Returns whether new clients are accepted.
     pub fn ready(&self) -> bool {
-        self.started() && !self.is_draining()
+        self.started() && !self.is_draining() && !self.has_lost_listener()
     }
 
     pub fn set_readiness(&self, readiness: Readiness) {

@@ -136,6 +136,7 @@ async fn readyz(State(state): State<AdminState>, RawQuery(query): RawQuery) -> R
     let obstacle = match state.status.readiness().admission() {
         _ if state.status.is_draining() => "draining\n",
         _ if !state.status.started() => "starting: not every listener is open yet\n",
+        _ if state.status.has_lost_listener() => "a listener cannot be reopened\n",
         Admission::Undecided if requires_directory => "starting: no directory server was reached yet\n",
         Admission::KeptUnready if requires_directory => {
             "held back: only other members have reached a directory server\n"

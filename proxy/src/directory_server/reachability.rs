@@ -14,7 +14,7 @@ struct State {
     is_cut_off: bool,
     /// Counts the probes that have reached a server.
     successes: u64,
-    /// The number of listeners that close their port during an outage, and how many of them have not done so yet.
+    /// The number of listeners with `whenDown: Refuse`, and how many of them have a port that must still close.
     ports: usize,
     open_ports: usize,
 }
@@ -40,6 +40,12 @@ impl Reachability {
             state.open_ports += 1;
         });
         Port(self)
+    }
+
+    /// Registers a Unix socket. It never closes, but its waiting clients are disconnected once the proxy is cut off, so
+    /// the servers must be probed for it too.
+    pub fn add_unix_socket(&self) {
+        self.state.send_modify(|state| state.ports += 1);
     }
 
     /// Asks for a probe of the directory servers, and waits until a probe has reached one or the listeners have closed

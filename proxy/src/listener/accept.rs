@@ -16,7 +16,7 @@ use tokio::net::{TcpListener, UnixListener};
 use super::admission::{Admission, AdmissionLimits};
 use super::bind_sockets::{BACKLOG, BoundSocket};
 use super::handshake::{self, Accepted, AcceptedSocket};
-use super::when_down::Reopening;
+use super::when_down::DuringOutage;
 use crate::net::descriptors;
 use crate::refusal::{Client, Closing, End};
 use crate::session::listener::ListenerContext;
@@ -48,16 +48,17 @@ pub fn job(
     socket: BoundSocket,
     listener: Arc<ListenerContext>,
     admission: Admission,
-    reopening: Option<Reopening>,
+    during_outage: DuringOutage,
 ) -> Job {
     let open = OpenListenerGuard::new(shared);
     Box::new(move |worker| {
-        let accepting = run(worker.clone(), socket, listener.clone(), admission, reopening);
+        let accepting = run(worker.clone(), socket, listener.clone(), admission, during_outage);
         tokio::task::spawn_local(async move {
-            let _open = open;
             if let Err(error) = accepting.await {
                 tracing::error!(listener = %listener.name, %error, "a listener stopped");
+                open.0.status.note_listener_lost(&listener.name, format!("{error}; restart the process"));
             }
+            drop(open);
         });
     })
 }
@@ -67,11 +68,19 @@ async fn run(
     socket: BoundSocket,
     listener: Arc<ListenerContext>,
     admission: Admission,
-    reopening: Option<Reopening>,
+    during_outage: DuringOutage,
 ) -> io::Result<()> {
     let mut stop = pin!(worker.stop_accepting.notified());
     let mut socket = Socket::register(socket)?;
-    let closable = reopening.map(|reopening| (reopening, worker.shared.dialer.reachability.add_port()));
+    let reachability = &worker.shared.dialer.reachability;
+    let closable = match during_outage {
+        DuringOutage::ClosesPort(reopening) => Some((reopening, reachability.add_port())),
+        DuringOutage::Disconnects => {
+            reachability.add_unix_socket();
+            None
+        }
+        DuringOutage::StaysOpen => None,
+    };
     let until_closing = async || {
         let Some((reopening, port)) = &closable else { return std::future::pending().await };
         port.until_it_must_close().await;
@@ -86,7 +95,7 @@ async fn run(
                 drop(socket);
                 socket = tokio::select! {
                     () = &mut stop => return Ok(()),
-                    reopened = reopening.when_up(port) => Socket::register(reopened)?,
+                    reopened = reopening.when_up(port, &worker.shared.status) => Socket::register(reopened)?,
                 };
                 closing.set(until_closing());
             }
@@ -209,7 +218,13 @@ mod tests {
             socket.set_nonblocking(true).unwrap();
             let address = socket.local_addr().unwrap();
             let _clients = [(); 20].map(|()| std::net::TcpStream::connect(address).unwrap());
-            let job = job(&worker.shared, BoundSocket::Tcp(socket, address), listener, Admission::default(), None);
+            let job = job(
+                &worker.shared,
+                BoundSocket::Tcp(socket, address),
+                listener,
+                Admission::default(),
+                DuringOutage::StaysOpen,
+            );
             worker.shared.status.set_draining();
             assert!(worker.shared.has_open_listener());
             job(&worker);

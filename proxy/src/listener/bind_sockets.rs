@@ -33,17 +33,6 @@ pub enum BoundSocket {
     Unix(std::os::unix::net::UnixListener, PathBuf),
 }
 
-impl BoundSocket {
-    /// Keeps other processes from binding the port while this socket does not listen. The reservation must end before
-    /// [`listen`], which would otherwise fail while clients from an earlier socket are connected.
-    pub(super) fn reserve(&self, is_reserved: bool) {
-        if let Self::Tcp(socket, _) = self {
-            // If setting the option fails, the port is still bound, so the error is ignored.
-            let _ = socket2::SockRef::from(socket).set_reuse_address(!is_reserved);
-        }
-    }
-}
-
 /// The error of a listener that cannot be opened.
 #[derive(Debug, Error)]
 #[error("{field}: cannot listen on {address}: {cause}{remedy}")]
@@ -57,8 +46,9 @@ pub struct BindError {
 /// Starts listening on the socket of the listener at `index`.
 pub fn listen(index: usize, socket: &BoundSocket) -> Result<(), BindError> {
     match socket {
-        BoundSocket::Tcp(socket, address) => rustix::net::listen(socket, BACKLOG)
-            .map_err(|cause| error(format!("listeners[{index}].address"), address.to_string(), cause.into())),
+        BoundSocket::Tcp(socket, address) => {
+            listen_tcp(socket).map_err(|cause| error(format!("listeners[{index}].address"), address.to_string(), cause))
+        }
         BoundSocket::Unix(socket, path) => rustix::net::listen(socket, BACKLOG)
             .map_err(|cause| error(format!("listeners[{index}].socket"), path.display().to_string(), cause.into())),
     }
@@ -69,20 +59,25 @@ pub fn bind_all(listeners: &[Listener]) -> Result<Vec<BoundSocket>, BindError> {
     listeners.iter().enumerate().map(|(index, listener)| bind(index, listener)).collect()
 }
 
-pub(super) fn bind(index: usize, listener: &Listener) -> Result<BoundSocket, BindError> {
+fn bind(index: usize, listener: &Listener) -> Result<BoundSocket, BindError> {
     match (&listener.address, &listener.socket) {
         (_, Some(path)) => bind_unix(path, listener.mode.as_deref())
             .map(|socket| BoundSocket::Unix(socket, path.clone()))
             .map_err(|cause| error(format!("listeners[{index}].socket"), path.display().to_string(), cause)),
-        (Some(address), None) => bind_tcp(*address)
-            .map(|(socket, bound)| BoundSocket::Tcp(socket, bound))
-            .map_err(|cause| error(format!("listeners[{index}].address"), address.to_string(), cause)),
+        (Some(address), None) => bind_address(index, *address),
         (None, None) => Err(error(
             format!("listeners[{index}]"),
             "nothing".to_owned(),
             io::Error::other("neither address nor socket"),
         )),
     }
+}
+
+/// Binds the TCP socket of the listener at `index`.
+pub(super) fn bind_address(index: usize, address: SocketAddr) -> Result<BoundSocket, BindError> {
+    bind_tcp(address)
+        .map(|(socket, bound)| BoundSocket::Tcp(socket, bound))
+        .map_err(|cause| error(format!("listeners[{index}].address"), address.to_string(), cause))
 }
 
 fn error(field: String, address: String, cause: io::Error) -> BindError {
@@ -100,11 +95,36 @@ fn error(field: String, address: String, cause: io::Error) -> BindError {
 fn bind_tcp(address: SocketAddr) -> io::Result<(std::net::TcpListener, SocketAddr)> {
     let (socket, address) = tcp_socket(address)?;
     prepare(&socket)?;
-    socket.bind(&address.into())?;
+    bind_exclusively(&socket, address)?;
     socket.set_nonblocking(true)?;
     let listener = std::net::TcpListener::from(socket);
     let bound = listener.local_addr()?;
     Ok((listener, bound))
+}
+
+/// Binds the port so that no other socket can bind it before this one listens.
+///
+/// Once a free port was bound with SO_REUSEADDR, Linux lets any other socket with that option bind it too, even after
+/// the option was cleared. So the option is used only if connections of an earlier listener still occupy the port, in
+/// which case clearing it works.
+fn bind_exclusively(socket: &socket2::Socket, address: SocketAddr) -> io::Result<()> {
+    socket.set_reuse_address(false)?;
+    match socket.bind(&address.into()) {
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+            socket.set_reuse_address(true)?;
+            socket.bind(&address.into())?;
+            socket.set_reuse_address(false)
+        }
+        bound => bound,
+    }
+}
+
+/// Without SO_REUSEADDR, listening would fail while connections of an earlier listener exist. Accepted connections
+/// inherit the option, and would otherwise keep the next listener from binding the port.
+fn listen_tcp(socket: &std::net::TcpListener) -> io::Result<()> {
+    let socket = socket2::SockRef::from(socket);
+    socket.set_reuse_address(true)?;
+    socket.listen(BACKLOG)
 }
 
 /// Sets options that accepted connections inherit from the listening socket on Linux (tcp(7)), so that they cost
@@ -145,7 +165,7 @@ mod tests {
         let (listener, address) = bind_tcp("127.0.0.1:0".parse().unwrap()).unwrap();
         let refused = std::net::TcpStream::connect(address).expect_err("nobody listens yet");
         assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
-        rustix::net::listen(&listener, BACKLOG).unwrap();
+        listen_tcp(&listener).unwrap();
         let client = std::net::TcpStream::connect(address).unwrap();
         let accepted = loop {
             match listener.accept() {

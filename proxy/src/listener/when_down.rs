@@ -1,73 +1,84 @@
 //! Keeps the port of a listener closed while no directory server can be reached. A client that tries its next server
 //! only when a connection is refused would otherwise stay with a proxy that cannot serve it.
+//!
+//! A Unix socket stays open. It could listen again only with a new file, which would lack the group and the permissions
+//! that an administrator has given the old one.
 
-use std::fs;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, lchown};
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::bind_sockets::{self, BindError, BoundSocket};
 use crate::config::{Listener, WhenDown};
 use crate::directory_server::reachability::Port;
+use crate::status::Status;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The information needed to open a listener again.
+/// What a listener does while no directory server can be reached.
+pub enum DuringOutage {
+    ClosesPort(Reopening),
+    /// The socket stays open, but clients that wait for an answer are disconnected.
+    Disconnects,
+    StaysOpen,
+}
+
+/// The information needed to open a port again.
 pub struct Reopening {
     index: usize,
-    listener: Listener,
+    name: Arc<str>,
+    address: SocketAddr,
+}
+
+impl DuringOutage {
+    pub fn of(index: usize, listener: &Listener, socket: &BoundSocket) -> Self {
+        if listener.relay.is_some() || listener.when_down.unwrap_or_default() == WhenDown::Answer {
+            return Self::StaysOpen;
+        }
+        match socket {
+            BoundSocket::Tcp(_, address) => {
+                Self::ClosesPort(Reopening { index, name: listener.name.as_str().into(), address: *address })
+            }
+            BoundSocket::Unix(..) => Self::Disconnects,
+        }
+    }
 }
 
 impl Reopening {
-    /// Returns `None` for a listener that stays open while the directory is down.
-    pub fn of(index: usize, listener: &Listener, socket: &BoundSocket) -> Option<Self> {
-        let address = match socket {
-            BoundSocket::Tcp(_, address) => Some(*address),
-            BoundSocket::Unix(..) => None,
-        };
-        let refuses = listener.relay.is_none() && listener.when_down.unwrap_or_default() == WhenDown::Refuse;
-        refuses.then(|| Self { index, listener: Listener { address, ..listener.clone() } })
-    }
-
     /// Waits until a directory server can be reached, and returns a listening socket. The previous socket must be closed
-    /// already.
-    pub(super) async fn when_up(&self, port: &Port<'_>) -> BoundSocket {
+    /// already. The process is unready while the port should be open but is not.
+    pub(super) async fn when_up(&self, port: &Port<'_>, status: &Status) -> BoundSocket {
         // Bind the port now, but do not listen yet. Otherwise another process could take it and receive the clients'
         // passwords, or the kernel could give it to an outgoing connection.
-        let mut bound = self.bind().inspect(|it| it.reserve(true)).ok();
-        let listener = &self.listener.name;
+        let mut bound = self.bind().ok();
+        let listener = &self.name;
         tracing::warn!(%listener, "all directory servers are down, so the listener refuses connections");
         port.stay_closed().await;
         let mut has_logged = false;
         loop {
             match self.listen(bound.take()) {
                 Ok(socket) => {
+                    status.note_listener_open(listener);
                     tracing::info!(%listener, "the listener accepts connections again");
                     return socket;
                 }
-                Err(_) if std::mem::replace(&mut has_logged, true) => {}
-                Err(error) => tracing::error!(%error, "cannot reopen a listener yet"),
+                Err(error) => {
+                    status.note_listener_lost(listener, error.to_string());
+                    if !std::mem::replace(&mut has_logged, true) {
+                        tracing::error!(%error, "cannot reopen a listener yet");
+                    }
+                }
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
         }
     }
 
-    /// A Unix socket needs a new file. It keeps the group and the mode of the old one, which a service manager may have set
-    /// after the start.
     fn bind(&self) -> Result<BoundSocket, BindError> {
-        let old_file = self.listener.socket.as_ref().and_then(|path| Some((path, fs::symlink_metadata(path).ok()?)));
-        let socket = bind_sockets::bind(self.index, &self.listener)?;
-        if let Some((path, old)) = old_file.filter(|(_, old)| old.file_type().is_socket())
-            && let Err(error) =
-                lchown(path, None, Some(old.gid())).and_then(|()| fs::set_permissions(path, old.permissions()))
-        {
-            tracing::warn!(listener = %self.listener.name, %error, "cannot restore the group and the mode of the socket");
-        }
-        Ok(socket)
+        bind_sockets::bind_address(self.index, self.address)
     }
 
     fn listen(&self, bound: Option<BoundSocket>) -> Result<BoundSocket, BindError> {
         let socket = bound.map_or_else(|| self.bind(), Ok)?;
-        socket.reserve(false);
         bind_sockets::listen(self.index, &socket).map(|()| socket)
     }
 }

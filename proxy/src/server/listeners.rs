@@ -9,7 +9,7 @@ use crate::config::{Cidr, Listener};
 use crate::listener::accept;
 use crate::listener::admission::Admission;
 use crate::listener::bind_sockets::{self, BindError, BoundSocket};
-use crate::listener::when_down::Reopening;
+use crate::listener::when_down::DuringOutage;
 use crate::relay::Relays;
 use crate::session::listener::ListenerContext;
 use crate::worker::{Message, Shared};
@@ -55,10 +55,10 @@ pub(super) fn open_listeners(shared: &Arc<Shared>, opening: Opening) -> Result<(
     let admission = Admission::default();
     for (index, (socket, listener)) in opening.sockets.into_iter().zip(&opening.listeners).enumerate() {
         bind_sockets::listen(index, &socket)?;
-        let reopening = Reopening::of(index, listener, &socket);
+        let during_outage = DuringOutage::of(index, listener, &socket);
         let (listener, admission) = (listener_context(shared, index, listener, &opening.relays), admission.clone());
         if let Some(worker) = workers.get(index % workers.len().max(1)) {
-            let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission, reopening)));
+            let _ = worker.inbox.send(Message::Job(accept::job(shared, socket, listener, admission, during_outage)));
         }
     }
     shared.status.set_listening();

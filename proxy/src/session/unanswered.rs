@@ -8,9 +8,10 @@ use super::{Next, Session};
 use crate::config::WhenDown;
 use crate::directory_server::health::address::Observation;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
+use crate::net::stream::Transport;
 use crate::refusal::{Closing, End, Unanswered};
 
-/// While the proxy's port is open, a client that gets no answer keeps its connection for at least this long. Dovecot
+/// While the proxy's port or Unix socket is open, a client that gets no answer keeps its connection for at least this long. Dovecot
 /// reconnects without a pause, and would do so hundreds of times a second.
 const MIN_CONNECTION_AGE: Duration = Duration::from_secs(1);
 /// How long a client waits for the proxy to decide whether it closes its listening port.
@@ -69,12 +70,16 @@ impl Session {
                 let _ = tokio::time::timeout(DECISION_TIMEOUT, reachability.confirm()).await;
             }
             // A client that has lost its server should go on to a healthy one at once.
-            if !(is_lost && self.worker.with_settings(|settings| settings.targets.has_healthy_server())) {
+            let has_healthy_server = self.worker.with_settings(|settings| settings.targets.has_healthy_server());
+            if !(is_lost && has_healthy_server) || reachability.is_cut_off() {
                 tokio::time::sleep(MIN_CONNECTION_AGE.saturating_sub(self.handle.age(self.worker.now()))).await;
             }
         };
+        // A Unix socket stays open, so its client could reconnect at once.
+        let closes_port =
+            self.listener.when_down == WhenDown::Refuse && !matches!(self.client.transport, Transport::Unix(_));
         tokio::select! {
-            () = reachability.until_ports_are_closed(), if self.listener.when_down == WhenDown::Refuse => {}
+            () = reachability.until_ports_are_closed(), if closes_port => {}
             () = waiting => {}
         }
     }

@@ -1,11 +1,13 @@
-//! Dovecot reconnects at once when its connection is closed. While the port stays open, that must not become a loop.
+//! Dovecot reconnects at once when its connection is closed. While the port or the Unix socket stays open, that must not become a loop.
 
+use std::os::unix::fs::PermissionsExt;
 use std::thread::{self, sleep};
 use std::time::Duration;
 
 use bindproxy_tests::forwarder::Forwarder;
-use bindproxy_tests::ldap::Security;
+use bindproxy_tests::ldap::{Endpoint, Security};
 use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
@@ -79,4 +81,39 @@ fn dovecot_does_not_reconnect_in_a_loop_while_the_only_server_is_degraded() {
     server.lose_link("");
     wait::until_true("the open port", PATIENCE, || site.proxy.ldaps().try_connect().is_ok());
     site.assert_no_loop(|| server.reconfigure(&Settings::default()));
+}
+
+#[test]
+fn dovecot_does_not_reconnect_in_a_loop_to_a_unix_socket_during_an_outage() {
+    dovecot::require_packages();
+    let mut server = Slapd::start(&Settings::default());
+    server.add_user("dovecot", SERVICE_PASSWORD);
+    server.add_user("mailuser", "right");
+    let folder = Scratch::new("socket");
+    std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o755)).unwrap();
+    let socket = folder.join("ldapi");
+    let listener = format!("name: mail, socket: {}, mode: '0666'", socket.display());
+    let proxy = Configuration::in_front_of(&server.endpoint()).listener(&listener).start();
+    let page = Page::read("dovecot.md");
+    let settings = page.settings(dovecot::INTRODUCTION, &proxy.ldaps());
+    let uris = format!("uris = {}", Endpoint::unix(&socket).url());
+    let lines = settings.lines().map(|line| if line.starts_with("uris") { &uris } else { line });
+    let dovecot = Dovecot::configured(&page, &lines.collect::<Vec<_>>().join("\n"));
+    let login = || dovecot.try_login("mailuser", "right").contains("auth succeeded");
+    let connections = || proxy.metric("bindproxy_connections_accepted_total", &[("listener", "mail")]) as u64;
+    assert!(login());
+
+    let (before, watch) = (connections(), Stopwatch::start());
+    server.stop();
+    let (connections, seconds) = thread::scope(|scope| {
+        for _ in 0..5 {
+            scope.spawn(login);
+            sleep(Duration::from_secs(1));
+        }
+        let seen = (connections() - before, watch.elapsed().as_secs());
+        server.start_again();
+        seen
+    });
+    assert!((1..=2 * seconds).contains(&connections), "{connections} connections in {seconds} s");
+    wait::until_true("a login after the outage", PATIENCE, login);
 }

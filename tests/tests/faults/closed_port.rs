@@ -2,18 +2,19 @@
 //! clients that they affect.
 
 use std::io::ErrorKind;
-use std::net::TcpListener;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt as _;
 use std::thread;
 use std::time::Duration;
 
 use bindproxy_directory::script::ScriptedResult;
 use bindproxy_directory::{Behaviour, Match};
-use bindproxy_tests::crowd;
-use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::ldap::{Address, Connection, Endpoint};
 use bindproxy_tests::proxy::Proxy;
-use bindproxy_tests::request;
 use bindproxy_tests::stale_device::{login, try_login};
-use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
+use bindproxy_tests::{crowd, ports, request};
+use socket2::{Domain, Socket, Type};
 
 use crate::fixture::{
     ALICE, ALICE_PASSWORD, BOB, PATIENT, assert_closed_silently, block_on, directory, fail, fixture, fixture_with,
@@ -41,9 +42,9 @@ fn assert_never_closed(proxy: &Proxy) {
 }
 
 fn wait_until_closed(proxy: &Proxy, times: usize) {
-    // Each of the three listeners logs a line.
-    wait::until_true("the ports to close", PATIENCE, || proxy.log().matches(CLOSED).count() == 3 * times);
-    for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
+    // Each of the two TCP listeners logs a line.
+    wait::until_true("the ports to close", PATIENCE, || proxy.log().matches(CLOSED).count() == 2 * times);
+    for front in [proxy.endpoint(), proxy.ldaps()] {
         assert_eq!(front.try_connect().map(drop).map_err(|error| error.kind()), Err(ErrorKind::ConnectionRefused));
     }
 }
@@ -115,6 +116,14 @@ fn the_ldap_port_closes_during_a_directory_outage_and_reopens_even_without_healt
     }
 }
 
+/// Binds with SO_REUSEADDR, as most servers do, but does not listen.
+fn bind_reusing(address: SocketAddr) -> std::io::Result<Socket> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    Ok(socket)
+}
+
 /// A process that took the port would receive the clients' passwords.
 #[test]
 fn another_process_cannot_take_the_ldap_port_while_the_proxy_keeps_it_closed() {
@@ -127,13 +136,57 @@ fn another_process_cannot_take_the_ldap_port_while_the_proxy_keeps_it_closed() {
     assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
     wait_until_closed(&proxy, 1);
     for front in [proxy.endpoint(), proxy.ldaps()] {
-        // The standard library sets SO_REUSEADDR, as most servers do.
-        let taken = TcpListener::bind(front.socket_address());
+        // The LDAPS port has had no client, so nothing but the proxy's own socket occupies it.
+        let taken = bind_reusing(front.socket_address());
         assert_eq!(taken.map(drop).map_err(|error| error.kind()), Err(ErrorKind::AddrInUse));
     }
     block_on(directory.accept_connections()).expect("listen again");
     wait::until_true("a login", PATIENCE, || try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD) == Some(0));
     assert_eq!(idle.who_am_i(), "");
+    assert!(!proxy.log().contains("cannot reopen"), "{}", proxy.log());
+}
+
+#[test]
+fn the_proxy_is_unready_while_it_cannot_reopen_a_port() {
+    let address = ports::free_address();
+    let other = bind_reusing(address).unwrap();
+    let (directory, proxy) =
+        fixture_with(|c| c.section("upstreamPolicy", PATIENT).listener(&format!("name: taken, address: '{address}'")));
+    // From now on, the other socket keeps the port to itself as soon as the proxy closes it.
+    other.set_reuse_address(false).unwrap();
+    fail(&directory);
+    assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
+    wait::until_true("the ports to close", PATIENCE, || proxy.log().matches(CLOSED).count() >= 3);
+    block_on(directory.accept_connections()).expect("listen again");
+    wait::until_true("the failure", PATIENCE, || proxy.log().contains("cannot reopen a listener yet"));
+    assert_eq!(proxy.get("/readyz"), Some((503, "a listener cannot be reopened\n".to_owned())));
+    assert_eq!(proxy.get("/livez").unwrap().0, 200);
+    let status = proxy.get("/api/v1/status").unwrap().1;
+    assert!(status.contains("the listener taken cannot be reopened"), "{status}");
+
+    drop(other);
+    wait::until_true("readiness", PATIENCE, || proxy.get("/readyz").unwrap().0 == 200);
+    assert_eq!(login(&Endpoint::tcp(address), ALICE, ALICE_PASSWORD), 0);
+}
+
+/// A new file would lack the group that an administrator has given the socket.
+#[test]
+fn a_unix_socket_keeps_its_file_during_an_outage_and_disconnects_its_clients_after_a_second() {
+    let (directory, proxy) = fixture();
+    let Address::Unix(path) = proxy.unix().address else { panic!("a unix socket") };
+    // The link keeps the file's inode number from being reused.
+    let link = path.with_extension("link");
+    std::fs::hard_link(&path, &link).unwrap();
+    fail(&directory);
+    assert_eq!(try_login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), None);
+    wait_until_closed(&proxy, 1);
+    let watch = Stopwatch::start();
+    assert_eq!(proxy.unix().connect().try_bind(ALICE, ALICE_PASSWORD), None);
+    assert!(watch.elapsed() >= Duration::from_millis(990), "{:?}", watch.elapsed());
+
+    block_on(directory.accept_connections()).expect("listen again");
+    wait::until_true("a login", PATIENCE, || try_login(&proxy.unix(), ALICE, ALICE_PASSWORD) == Some(0));
+    assert_eq!(path.metadata().unwrap().ino(), link.metadata().unwrap().ino());
 }
 
 #[test]

@@ -17,7 +17,7 @@ pub fn status(report: &StatusReport) -> String {
     let condition = match (report.draining, report.ready) {
         (true, _) => "draining",
         (false, true) => "ready",
-        (false, false) => "starting",
+        (false, false) => "not ready",
     };
     let binds = &report.binds;
     let mut lines = vec![

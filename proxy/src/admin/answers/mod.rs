@@ -246,6 +246,7 @@ impl AdminApi for Api {
         let targets = &settings.targets;
         let cluster = self.cluster_report();
         let mut warnings = Vec::from_iter(self.bypass_notice());
+        warnings.extend(self.shared.status.listener_warnings());
         warnings.extend(upstreams::warnings(&settings, self.shared.clock));
         warnings.extend(self.shared.gate.cluster().and_then(|cluster| roster::key_warning(&cluster.peers())));
         warnings.extend(cluster.iter().flat_map(overview::warnings));
