@@ -45,6 +45,18 @@ pub fn page(client: &mut Connection, base: &str, cookie: &[u8]) -> (Frame, Vec<u
     (done, cookie.unwrap_or_default())
 }
 
+/// Asks for the next page, and asserts that the connection ends without a result, which a program would take for the end
+/// of the list.
+#[track_caller]
+pub fn assert_page_is_cut_off(client: &mut Connection, base: &str, cookie: &[u8]) {
+    let search = request::search(base, Scope::One, &request::present("objectClass"), &["1.1"], 0);
+    let control = request::control(PAGED_RESULTS, true, Some(&request::page(1, cookie)));
+    let message = request::message_with(client.next_id(), &search, &[control]);
+    client.send(&message);
+    let answer = client.try_frame();
+    assert!(matches!(answer, Ok(None)), "{answer:?}");
+}
+
 pub fn ldapsearch(endpoint: &Endpoint, dn: &str, password: &str, base: &str) -> Command {
     let mut command = Command::new("ldapsearch");
     command.args(["-x", "-LLL", "-H", &endpoint.url(), "-D", dn, "-w", password, "-b", base]);

@@ -114,6 +114,11 @@ closings! {
          upstreamPolicy.maxConnections";
     NoPagingPlace: UpstreamLost, None,
         "it cannot share, because other paged searches occupy all connections; raise upstreamPolicy.sharing.connections";
+    OldCookie: UpstreamLost, None,
+        "it shares connections, and its paged search cannot continue: it paused for 30 s between two pages, or sent a \
+         cookie other than that of its last page; it must restart the search";
+    PageRefused: UpstreamLost, None,
+        "the proxy does not allow its request for the next page of a search";
     RoomAgain: UpstreamLost, None,
         "it logged in while no connection to the directory was available for it; raise upstreamPolicy.maxConnections";
     LoginLost: UpstreamLost, None,

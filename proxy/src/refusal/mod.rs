@@ -13,6 +13,6 @@ mod unanswered;
 
 pub use self::closing::{Closing, End};
 pub use self::denial::Denial;
-pub use self::request::Refusal;
+pub use self::request::{Refusable, Refusal};
 pub use self::throttles::Client;
 pub use self::unanswered::Unanswered;

@@ -1,8 +1,10 @@
 //! The errors with which the proxy itself answers a request.
 
+use super::closing::{Closing, End};
 use super::throttles::{Client, Throttles};
 use super::unanswered::is_outage_code;
-use crate::codec::{build, code, oid};
+use crate::codec::frame::Peek;
+use crate::codec::{build, code, oid, op, paged};
 
 /// Defines the proxy's own errors. Each row has the result code, the text for the client, and the cause with its fix.
 macro_rules! refusals {
@@ -40,8 +42,6 @@ refusals! {
          local one; configure the client to log in, or set insecureAllowAnonymous: true on the upstream";
     LeadsBack: LOOP_DETECT, "the upstream of this proxy leads back to the proxy",
         "the proxy received its own health check; set host to the address of the directory server itself";
-    OldCookie: UNWILLING_TO_PERFORM, "the paged results cookie is invalid or old",
-        "a client that shares connections sent a cookie other than that of its last page; it must restart the search";
 }
 
 const _: () = {
@@ -52,10 +52,35 @@ const _: () = {
     }
 };
 
+/// A request that the proxy may answer with an error of its own: any but the next page of a paged search.
+///
+/// Many programs take any result for the end of a search. If the proxy rejected the second page, ldap3 would return the
+/// first page as the whole list, and a synchronization job would delete all other users.
+#[derive(Clone, Copy, Debug)]
+pub struct Refusable {
+    message_id: u32,
+    op: u8,
+}
+
+impl Refusable {
+    pub fn bind(message_id: u32) -> Self {
+        Self { message_id, op: op::BIND_REQUEST }
+    }
+
+    /// # Errors
+    /// The request asks for the next page of a search, so its client must be disconnected instead.
+    pub fn of(request: &[u8], peek: &Peek, refusal: Refusal) -> Result<Self, End> {
+        if peek.op == op::SEARCH_REQUEST && matches!(paged::cookie(request, peek), Ok([_, ..])) {
+            return Err(End::Explained(Closing::PageRefused, refusal.cause().to_owned()));
+        }
+        Ok(Self { message_id: peek.message_id, op: peek.op })
+    }
+}
+
 impl Refusal {
-    /// Logs the refusal, and returns the answer to a request with the tag `request`. `None` if that gets no answer.
-    pub fn to_request(self, message_id: u32, request: u8, client: Client<'_>) -> Option<Vec<u8>> {
-        build::fault_response(message_id, request, self.code(), self.told()).inspect(|_| self.log(client))
+    /// Logs the refusal, and returns the answer to the request. `None` if that gets no answer.
+    pub fn to_request(self, Refusable { message_id, op }: Refusable, client: Client<'_>) -> Option<Vec<u8>> {
+        build::fault_response(message_id, op, self.code(), self.told()).inspect(|_| self.log(client))
     }
 
     /// Logs the rejection, and returns the answer to a StartTLS request, which includes a response name.

@@ -13,7 +13,7 @@ use super::{Next, Session};
 use crate::codec::frame::Peek;
 use crate::directory_server::target::session_slots::HeldByClients;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
-use crate::refusal::{Closing, End, Refusal, Unanswered};
+use crate::refusal::{Closing, End, Unanswered};
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::CheckoutError;
 use crate::worker::sessions::Phase;
@@ -47,12 +47,7 @@ impl Session {
             AttachError::LoginLost => Unanswered::ConnectionLost.into(),
             AttachError::NoPagingPlace => Closing::NoPagingPlace.into(),
             AttachError::NeedsOwnConnection => Closing::NeedsOwnConnection.into(),
-            AttachError::OldCookie => {
-                self.answer_with_error(peek, Refusal::OldCookie);
-                self.end_record();
-                self.client.unread = self.client.unread.get(peek.total..).unwrap_or_default().to_vec();
-                return Next::Continue;
-            }
+            AttachError::OldCookie => Closing::OldCookie.into(),
         })
     }
 

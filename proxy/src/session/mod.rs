@@ -54,7 +54,7 @@ use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::net::stream::Transport;
-use crate::refusal::{Client, Closing, End, Refusal};
+use crate::refusal::{Client, Closing, End, Refusable, Refusal};
 use crate::session::listener::ListenerContext;
 use crate::worker::Worker;
 use crate::worker::sessions::{Command, SessionHandle};
@@ -87,6 +87,8 @@ pub enum SessionStep {
     Closed(End),
     /// The client sent something that is not an LDAP request, or is too long (RFC 4511 section 5.3).
     Malformed(End),
+    /// The proxy rejects a request that must get no result, see [`Refusable`].
+    Refused(End),
     /// The next request is a bind, but operations are outstanding.
     FinishOutstanding,
     /// The next request is a search, and an identical one is on its way to the directory (single-flight).
@@ -167,15 +169,15 @@ impl Session {
     }
 
     /// Returns the proxy's own error for the current request, or nothing if the request gets no answer.
-    fn error_for(&mut self, message_id: u32, request: u8, refusal: Refusal) -> Vec<u8> {
+    fn error_for(&mut self, request: Refusable, refusal: Refusal) -> Vec<u8> {
         self.record_ending(Ending::Refused(refusal.code()));
-        refusal.to_request(message_id, request, self.client_for_refusal()).unwrap_or_default()
+        refusal.to_request(request, self.client_for_refusal()).unwrap_or_default()
     }
 
     async fn perform(&mut self, step: SessionStep) -> Next {
         let next = match step {
             SessionStep::Closed(end) => Next::End(end),
-            SessionStep::Malformed(end) => Next::Disconnect(end),
+            SessionStep::Malformed(end) | SessionStep::Refused(end) => Next::Disconnect(end),
             SessionStep::FinishOutstanding => self.finish_outstanding().await,
             SessionStep::AwaitIdenticalSearch(ended) => self.await_identical_search(ended).await,
             SessionStep::Bind(bind, plan) => {

@@ -8,27 +8,22 @@ use super::Session;
 use super::sharing::is_harmless;
 use crate::codec::frame::Peek;
 use crate::codec::{breadth, extended, oid, op};
-use crate::metrics::{Operation, RequestResult};
 use crate::refusal::Refusal;
 
 impl Session {
-    /// Refuses the request if it might run with the proxy's own privileges. Returns whether it was refused.
-    pub(super) fn refuse_as_own_identity(&mut self, request: &[u8], peek: &Peek) -> bool {
-        let Some(attached) = self.link.attached().filter(|_| !self.link.login().has_name()) else { return false };
+    /// Returns the reason to reject the request if it might run with the proxy's own privileges.
+    pub(super) fn refusal_as_own_identity(&self, request: &[u8], peek: &Peek) -> Option<Refusal> {
+        let attached = self.link.attached().filter(|_| !self.link.login().has_name())?;
         let target = attached.target();
         let refusal = if target.hides_login() && !reads_root_dse(request, peek) {
             Refusal::OwnIdentity
         } else if self.is_remote() && attached.address().is_local() && !needs_no_access(request, peek) {
             Refusal::OwnAddress
         } else {
-            return false;
+            return None;
         };
-        if self.worker.with_settings(|settings| settings.targets.allows_anonymous(target)) {
-            return false;
-        }
-        self.answer_with_error(peek, refusal);
-        self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
-        true
+        let is_allowed = self.worker.with_settings(|settings| settings.targets.allows_anonymous(target));
+        (!is_allowed).then_some(refusal)
     }
 
     /// Returns true if the search cache may hold results that the directory gave to a client on the proxy's host

@@ -20,7 +20,7 @@ use crate::codec::{bind_request, element, endless, modify, oid, op, transaction}
 use crate::gate::PasswordChange;
 use crate::metrics::{Operation, RequestResult};
 use crate::net::proxy_protocol;
-use crate::refusal::{Closing, End, Refusal};
+use crate::refusal::{Closing, End, Refusable, Refusal};
 use crate::worker::sessions::Command;
 
 #[derive(Debug)]
@@ -124,9 +124,8 @@ impl Session {
         to_client: &mut Vec<u8>,
         to_upstream: &mut Vec<u8>,
     ) -> Handled {
-        if let Some(refusal) = self.refusal_in_clear_text(request, peek) {
-            to_client.extend_from_slice(&refusal);
-            return Handled::Done;
+        if let Some(handled) = self.refuse_in_clear_text(request, peek, to_client) {
+            return handled;
         }
         match peek.op {
             op::BIND_REQUEST => self.take_bind(request, peek, Moment { began, now }, to_client),
@@ -154,9 +153,8 @@ impl Session {
             op::SEARCH_REQUEST
                 if self.worker.with_settings(|settings| settings.targets.is_check_that_came_back(request, peek)) =>
             {
-                self.answer_with_error(peek, Refusal::LeadsBack);
                 self.worker.shared.metrics.request(Operation::Search, RequestResult::Error);
-                Handled::Done
+                self.refuse_request(request, peek, Refusal::LeadsBack)
             }
             op::SEARCH_REQUEST => self.take_search(request, peek, now, to_client, to_upstream),
             op::DELETE_REQUEST | op::COMPARE_REQUEST => {
@@ -166,9 +164,9 @@ impl Session {
         }
     }
 
-    /// Returns the answer to a request in clear text if the listener requires TLS. Like slapd with `security tls=1`,
+    /// Rejects a request in clear text if the listener requires TLS. Like slapd with `security tls=1`,
     /// this exempts only StartTLS and requests that get no answer. Even the rootDSE is refused.
-    fn refusal_in_clear_text(&mut self, request: &[u8], peek: &Peek) -> Option<Vec<u8>> {
+    fn refuse_in_clear_text(&mut self, request: &[u8], peek: &Peek, to_client: &mut Vec<u8>) -> Option<Handled> {
         let starts_tls = || {
             peek.op == op::EXTENDED_REQUEST
                 && extended::parse_request(request, peek).is_ok_and(|extended| extended.oid == oid::START_TLS)
@@ -177,14 +175,20 @@ impl Session {
             return None;
         }
         op::response_to(peek.op)?;
-        let answer = self.error_for(peek.message_id, peek.op, Refusal::TlsRequired);
+        let handled = match Refusable::of(request, peek, Refusal::TlsRequired) {
+            Ok(refusable) => {
+                to_client.extend(self.error_for(refusable, Refusal::TlsRequired));
+                Handled::Done
+            }
+            Err(end) => Handled::Ends(SessionStep::Refused(end)),
+        };
         if peek.op == op::BIND_REQUEST {
             let name = bind_request::parse(request, peek).map(|bind| bind.name).unwrap_or_default();
             BindReport::new(self).forbidden(name, Refusal::TlsRequired);
         } else {
             self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
         }
-        Some(answer)
+        Some(handled)
     }
 
     fn take_bind(
@@ -341,8 +345,9 @@ impl Session {
                 Handled::Needs(SessionStep::Attach(*peek, class))
             };
         }
-        if self.refuse_as_own_identity(request, peek) {
-            return Handled::Done;
+        if let Some(refusal) = self.refusal_as_own_identity(request, peek) {
+            self.worker.shared.metrics.request(Operation::from_tag(peek.op), RequestResult::Other);
+            return self.refuse_request(request, peek, refusal);
         }
         self.link.note_forwarded(request, peek, class, now);
         if matches!(class, Class::Own(_)) {

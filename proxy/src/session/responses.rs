@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::Session;
+use super::requests::Handled;
 use super::write_effects::OnSuccess;
+use super::{Session, SessionStep};
 use crate::access_log::record::Ending;
 use crate::codec::frame::{self, Peek};
 use crate::codec::{extended, oid, op, result};
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusable, Refusal};
 
 /// Size limit of an answer that is buffered until it is complete because its result code matters, as for a password
 /// change. If a longer answer arrives in parts, its code may be unreadable, and it then counts as a success. If it was
@@ -104,10 +105,16 @@ impl Session {
         queue.extend_from_slice(answer);
     }
 
-    /// Answers the current request with an error of the proxy's own.
-    pub(super) fn answer_with_error(&mut self, request: &Peek, refusal: Refusal) {
-        let answer = self.error_for(request.message_id, request.op, refusal);
-        self.answer_between_messages(&answer);
+    /// Answers the current request with an error of the proxy's own, or ends the session if it must get no result.
+    pub(super) fn refuse_request(&mut self, request: &[u8], peek: &Peek, refusal: Refusal) -> Handled {
+        match Refusable::of(request, peek, refusal) {
+            Ok(refusable) => {
+                let answer = self.error_for(refusable, refusal);
+                self.answer_between_messages(&answer);
+                Handled::Done
+            }
+            Err(end) => Handled::Ends(SessionStep::Refused(end)),
+        }
     }
 
     /// Passes on the final answer of a search, which was withheld from the client while a standby server was being

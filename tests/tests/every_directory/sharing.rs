@@ -75,7 +75,7 @@ fn a_paging_cookie_works_only_for_its_own_client_and_other_clients_can_still_pag
     let mut clients = crowd::sharing(&proxy, dn, password, 12);
     let mut first = clients.remove(0);
     let (_, cookie) = crowd::page(&mut first, &base, b"");
-    assert_eq!(crowd::page(&mut clients[0], &base, &cookie).0.code(), 53);
+    crowd::assert_page_is_cut_off(&mut clients.remove(0), &base, &cookie);
     assert_eq!(crowd::search(&mut clients[0], &base), 0, "plain searches go on");
 
     let pages = |client: &mut _, mut cookie: Vec<u8>| {

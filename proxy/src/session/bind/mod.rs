@@ -32,10 +32,9 @@ use super::link::Login;
 use super::{Next, Session};
 use crate::access_log::record::Ending;
 use crate::codec::bind::Bind;
-use crate::codec::op;
 use crate::config::WhenDown;
 use crate::directory_server::affinity::NameHash;
-use crate::refusal::{Refusal, Unanswered};
+use crate::refusal::{Refusable, Refusal, Unanswered};
 
 /// One bind, from the first decision about it to the response to the client. The session does nothing else meanwhile.
 pub(super) struct BindExchange<'a> {
@@ -170,7 +169,7 @@ impl<'a> BindExchange<'a> {
 
     fn refuse(&mut self, refusal: Refusal) {
         self.session.become_anonymous();
-        let answer = self.session.error_for(self.request.message_id(), op::BIND_REQUEST, refusal);
+        let answer = self.session.error_for(Refusable::bind(self.request.message_id()), refusal);
         self.session.client.queue().extend_from_slice(&answer);
         self.report().forbidden(self.request.name(), refusal);
     }

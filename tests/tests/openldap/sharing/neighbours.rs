@@ -129,7 +129,7 @@ mod slow {
         std::thread::sleep(Duration::from_secs(26));
         let (_, cookie) = crowd::page(&mut clients[1], SUFFIX, b"");
         assert!(watch.elapsed() >= Duration::from_millis(29_900) && !cookie.is_empty(), "{:?}", watch.elapsed());
-        assert_eq!(crowd::page(&mut clients[0], SUFFIX, &forgotten).0.code(), 53);
+        crowd::assert_page_is_cut_off(&mut clients[0], SUFFIX, &forgotten);
         assert_eq!(crowd::page(&mut clients[1], SUFFIX, &cookie).0.code(), 0);
     }
 }
