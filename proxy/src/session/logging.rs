@@ -117,7 +117,7 @@ impl Logging {
     fn identity(&self, login: &Login) -> Identity {
         match login {
             Login::Anonymous | Login::SaslUnderWay => Identity::Anonymous,
-            Login::Bound(name) | Login::Restricted(name) => request::named(name),
+            Login::Bound(name) | Login::Restricted(name) | Login::Expired(name) => request::named(name),
             Login::Unattached(_) | Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. } => self.last_bind.clone(),
         }
     }

@@ -256,7 +256,7 @@ impl Session {
             oid::PASSWORD_MODIFY => {
                 let user = extended::password_modify_user(value).map(Box::from);
                 let user = user.or_else(|| match self.link.login() {
-                    Login::Bound(name) | Login::Restricted(name) => Some(name.clone()),
+                    Login::Bound(name) | Login::Restricted(name) | Login::Expired(name) => Some(name.clone()),
                     Login::Anonymous
                     | Login::Unattached(_)
                     | Login::SaslUnderWay

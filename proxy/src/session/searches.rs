@@ -122,6 +122,7 @@ impl Session {
             Login::Anonymous
             | Login::Bound(_)
             | Login::Restricted(_)
+            | Login::Expired(_)
             | Login::Unattached(_)
             | Login::SaslUnderWay
             | Login::Opaque { .. }

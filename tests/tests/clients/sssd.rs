@@ -14,7 +14,8 @@ use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::process::{self, Process};
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::Slapd;
+use bindproxy_tests::slapd::{Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 use bindproxy_tests::{packages, wait};
 
 use crate::page::{Page, SERVICE_PASSWORD, caching_proxy, find_device};
@@ -58,7 +59,7 @@ impl Sssd {
         let scratch = Scratch::new("sssd");
         let settings = scratch.write("etc/sssd.conf", settings);
         std::fs::set_permissions(settings, PermissionsExt::from_mode(0o600)).expect("hide the password");
-        scratch.write("pam.d/login", "auth required pam_sss.so\n");
+        scratch.write("pam.d/login", "auth required pam_sss.so\npassword required pam_sss.so\n");
         std::fs::create_dir(scratch.join("dev")).expect("make a directory");
         let syslog = UnixDatagram::bind(scratch.join("dev/log")).expect("listen on a socket");
         syslog.set_nonblocking(true).expect("change the socket");
@@ -74,10 +75,15 @@ impl Sssd {
 
     /// Returns true if this user may log in.
     pub(crate) fn login(&self, user: &str, password: &str) -> bool {
+        self.pam(user, password, "authenticate")
+    }
+
+    /// Returns true if the PAM operations succeed. `input` has one line for each prompt.
+    fn pam(&self, user: &str, input: &str, operations: &str) -> bool {
         let mut command = Command::new("nsenter");
         command.arg("--mount").arg(format!("--target={}", self.process.id()));
-        command.args(["sh", "-c", "echo \"$1\" | pamtester -I rhost=\"$2\" login \"$0\" authenticate"]);
-        command.args([user, password, DESK]);
+        command.args(["sh", "-c", "echo \"$1\" | pamtester -I rhost=\"$2\" login \"$0\" $3"]);
+        command.args([user, input, DESK, operations]);
         thread::scope(|scope| {
             let login = scope.spawn(|| process::outcome(&mut command).0.success());
             // Read the syslog socket during the login. Its queue is short, and a full queue would block the login.
@@ -148,4 +154,21 @@ fn a_stale_password_counts_once_and_searches_can_be_cached() {
         slapd.logged("=unixuser)") - before
     });
     assert!(first >= 2 && second == 0, "searches for the user and the groups: {first}, then {second}");
+}
+
+#[test]
+fn a_user_can_change_an_expired_password() {
+    require_packages();
+    let slapd = Slapd::start(&Settings::default());
+    let page = Page::read("sssd.md");
+    slapd.add_user("sssd", SERVICE_PASSWORD);
+    let dn = add_unix_user(&slapd);
+    let proxy = page.proxy(&slapd);
+    let sssd = Sssd::start(&page, &proxy.ldaps(), "");
+    wait::until_true("the first login", Duration::from_secs(30), || sssd.login("unixuser", "right"));
+    slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);
+    // pam_sss asks root for the current password only after a login that has found it expired.
+    assert!(sssd.pam("unixuser", "right\nright\nthe new one\nthe new one", "authenticate chauthtok"));
+    assert_eq!(login(&slapd.endpoint(), &dn, "the new one"), 0);
+    assert!(sssd.login("unixuser", "the new one"));
 }

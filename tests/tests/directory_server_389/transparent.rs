@@ -25,6 +25,20 @@ fn the_refusal_of_an_expired_password_passes_unchanged() {
     compare(&server.endpoint(), &proxy.endpoint(), &scenes);
 }
 
+/// Unlike OpenLDAP 2.5, this directory keeps no login with which the client could change the password.
+#[test]
+fn a_client_is_anonymous_after_the_refusal_of_an_expired_password() {
+    let (server, proxy) = setting();
+    for (user, front) in [("t-expired-direct", server.endpoint()), ("t-expired-proxied", proxy.endpoint())] {
+        let dn = server.add_user(user, "right");
+        server.modify(&dn, &[(Change::Replace, "passwordExpirationTime", &[b"20200101000000Z"])]);
+        let mut client = front.connect();
+        assert_eq!(client.bind(MANAGER, MANAGER_PASSWORD), 0);
+        assert_eq!((client.bind(&dn, "right"), client.who_am_i()), (49, String::new()), "{user}");
+        assert_eq!(client.ask(&request::replace_password(&dn, "the new one")).code(), 50, "{user}");
+    }
+}
+
 #[test]
 fn answers_of_389_ds_to_searches_and_other_operations_pass_through_the_proxy_unchanged() {
     let (server, proxy) = setting();

@@ -23,6 +23,7 @@ mod emergency;
 #[path = "../every_directory/mod.rs"]
 mod every_directory;
 mod exempt;
+mod expired_password;
 mod first_check;
 mod first_sentence;
 mod full_tables;

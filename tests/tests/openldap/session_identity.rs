@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::Configuration;
-use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
@@ -146,28 +146,6 @@ fn operations_outstanding_before_a_bind_are_answered() {
         let ids = std::iter::repeat_with(|| connection.frame().message_id());
         let before_bind: Vec<u32> = ids.take_while(|&id| id != second).collect();
         assert!(before_bind == [first, first] || watch.has_reached(Duration::from_secs(1)), "{before_bind:?}");
-    }
-}
-
-/// OpenLDAP 2.5 rejects an expired password with 49, but leaves the connection authenticated as that user. Through the
-/// proxy, neither the rejected client nor the next one gets that identity.
-#[test]
-fn a_rejected_bind_with_an_expired_password_leaves_the_connection_anonymous() {
-    let slapd = Slapd::shared();
-    let dn = slapd.add_user("identity-expired", "right");
-    slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);
-    let mut direct = slapd.endpoint().connect();
-    assert_eq!(direct.bind(&dn, "right"), 49);
-    println!("directly, after the refusal: {:?}", direct.who_am_i());
-
-    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 1").start();
-    for _ in 0..2 {
-        let mut refused = proxy.endpoint().connect();
-        assert_eq!(refused.bind(&dn, "right"), 49);
-        assert_eq!(refused.who_am_i(), "");
-        assert_eq!(refused.bind(&dn, "right"), 49);
-        drop(refused);
-        assert_eq!(proxy.endpoint().connect().who_am_i(), "");
     }
 }
 

@@ -120,10 +120,12 @@ impl Conclusion {
     /// Identical attempts have the same name, password and LDAP version, so they share every answer about these. That
     /// includes codes 49 and 19 for locked, disabled and expired accounts: another attempt would get the same answer,
     /// and locked accounts are the ones with many waiting devices. Any other code is about a single request, connection
-    /// or moment.
+    /// or moment. A rejection that [may keep the login](Verdict::may_keep_login) is not shared either, because only a
+    /// client whose own bind got it can change the password.
     pub(super) fn of(class: VerdictClass, verdict: Arc<Verdict>) -> Self {
         match class {
             VerdictClass::Success => Self::Success,
+            _ if verdict.may_keep_login() && !class.is_wrong() => Self::Fault,
             VerdictClass::WrongPassword | VerdictClass::WrongPasswordShort | VerdictClass::PasswordWasRight => {
                 Self::Verdict(verdict)
             }

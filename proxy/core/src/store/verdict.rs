@@ -4,7 +4,7 @@ use std::fmt;
 
 use bindproxy_codec::element::{self, ElementError};
 use bindproxy_codec::frame::{self, Peek};
-use bindproxy_codec::{edit, oid, op, result};
+use bindproxy_codec::{code, edit, oid, op, result};
 
 /// The Netscape "password expired" control. 389 DS sends it without being asked, and so does OpenLDAP if configured.
 const NETSCAPE_PASSWORD_EXPIRED: &[u8] = b"2.16.840.1.113730.3.4.4";
@@ -263,6 +263,14 @@ impl Verdict {
     /// looked at the password.
     pub(crate) fn has_no_grace_login(&self) -> bool {
         self.diagnostic() == FREE_IPA_EXPIRED
+    }
+
+    /// Returns true for OpenLDAP's rejection of a correct password that has expired. OpenLDAP 2.5 leaves the connection
+    /// logged in after it, and sssd relies on that to change the password. 389 DS, whose rejection has a text, does not.
+    pub fn may_keep_login(&self) -> bool {
+        self.code == code::INVALID_CREDENTIALS
+            && self.password_policy_error() == Some(PolicyError::PasswordExpired)
+            && self.diagnostic().is_empty()
     }
 
     /// Returns true if the answer says that the account's password has expired.

@@ -117,7 +117,7 @@ async fn shows_no_login(connection: &mut UpstreamConnection, limit: Duration) ->
 }
 
 /// Returns the account, an empty name for anonymous, or `None` if the directory does not say.
-async fn who_am_i(connection: &mut UpstreamConnection, limit: Duration) -> Result<Option<String>, ExchangeError> {
+pub async fn who_am_i(connection: &mut UpstreamConnection, limit: Duration) -> Result<Option<String>, ExchangeError> {
     let request = build::extended_request(OWN_MESSAGE_ID, oid::WHO_AM_I, None);
     let (answer, peek) = connection.exchange(&request, limit).await?;
     let name = extended::response_value(&answer, &peek).unwrap_or_default();

@@ -76,7 +76,11 @@ impl UpstreamLink {
             Login::Anonymous => {}
             Login::Bound(_) => return self.attach_in_group(worker, request, peek, class).await,
             Login::Unattached(held) => return Err(AttachError::Unattached(held.clone())),
-            Login::Restricted(_) | Login::SaslUnderWay | Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. } => {
+            Login::Restricted(_)
+            | Login::Expired(_)
+            | Login::SaslUnderWay
+            | Login::Opaque { .. }
+            | Login::OpaqueMaybeWrapped { .. } => {
                 return Err(CheckoutError::Unavailable.into());
             }
         }

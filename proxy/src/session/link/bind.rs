@@ -137,12 +137,17 @@ impl UpstreamLink {
         operations: &Operations,
         membership: Option<Membership>,
     ) -> Result<(), HeldByClients> {
+        if matches!(self.login, Login::Expired(_)) {
+            let limit = worker.with_settings(|it| it.config.upstream_policy.connect_timeout_seconds.duration());
+            // Boxed, because this rare step would enlarge the future of every login.
+            Box::pin(self.confirm_expired_login(limit)).await;
+        }
         let never_shares = match self.login {
             Login::Anonymous => {
                 self.detach(&worker.pool, operations);
                 return Ok(());
             }
-            Login::Restricted(_) => Some(OwnReason::Restricted),
+            Login::Restricted(_) | Login::Expired(_) => Some(OwnReason::Restricted),
             Login::Opaque { .. } | Login::OpaqueMaybeWrapped { .. } => Some(OwnReason::Sasl),
             Login::Bound(_) | Login::Unattached(_) | Login::SaslUnderWay => None,
         };
@@ -156,6 +161,8 @@ impl UpstreamLink {
                 Err(held) if matches!(self.login, Login::SaslUnderWay | Login::OpaqueMaybeWrapped { .. }) => {
                     return Err(held);
                 }
+                // This client was told that its bind failed, so it expects to go on as anonymous.
+                Err(_) if matches!(self.login, Login::Expired(_)) => self.login = Login::Anonymous,
                 Err(held) => self.login = Login::Unattached(held),
             }
             if self.shares_last {

@@ -22,6 +22,9 @@ pub enum Login {
     /// Like [`Login::Bound`], but the directory may treat this login unlike others of the same name: the user must
     /// change the password first, or the bind was of LDAPv2 or had a critical control.
     Restricted(Box<[u8]>),
+    /// The directory has rejected the password of this name as expired, but has left the connection logged in, so that
+    /// the client can change it. For the proxy's own guards, limits and caches, the client is not logged in.
+    Expired(Box<[u8]>),
     /// Bound, but the session had to give its connection back, because other clients need it to bind. Until the next
     /// bind every operation is refused, because it would run as anonymous.
     Unattached(HeldByClients),
@@ -45,10 +48,13 @@ pub enum Layer {
 }
 
 impl Login {
-    /// Returns the login after a simple bind. A failed one makes the session anonymous (RFC 4511 section 4.2.1).
+    /// Returns the login after a simple bind. A failed one makes the session anonymous (RFC 4511 section 4.2.1), unless
+    /// the directory may have kept the login.
     pub(super) fn after_simple(bind: &Bind, verdict: Option<&Verdict>) -> Self {
-        let success = verdict.filter(|verdict| verdict.code() == code::SUCCESS && bind.method() == Method::Password);
-        let Some(verdict) = success else { return Self::Anonymous };
+        let Some(verdict) = verdict.filter(|_| bind.method() == Method::Password) else { return Self::Anonymous };
+        if verdict.code() != code::SUCCESS {
+            return if verdict.may_keep_login() { Self::Expired(bind.name().into()) } else { Self::Anonymous };
+        }
         let must_change = verdict.password_policy_error().is_some() || verdict.has_password_expired_control();
         if must_change || bind.ordinary_password().is_none() {
             Self::Restricted(bind.name().into())
@@ -76,14 +82,14 @@ impl Login {
         match self {
             Self::Bound(name) | Self::Restricted(name) => !name.trim_ascii().is_empty(),
             Self::Opaque { has_name } | Self::OpaqueMaybeWrapped { has_name } => *has_name,
-            Self::Anonymous | Self::Unattached(_) | Self::SaslUnderWay => false,
+            Self::Anonymous | Self::Expired(_) | Self::Unattached(_) | Self::SaslUnderWay => false,
         }
     }
 
     /// Returns whether the client is not logged in. Such a client gets a lower memory limit.
     #[inline]
     pub fn is_unauthenticated(&self) -> bool {
-        matches!(self, Self::Anonymous | Self::SaslUnderWay)
+        matches!(self, Self::Anonymous | Self::Expired(_) | Self::SaslUnderWay)
     }
 
     #[inline]
@@ -106,6 +112,7 @@ impl std::fmt::Debug for Login {
             Self::Anonymous => "Anonymous",
             Self::Bound(_) => "Bound",
             Self::Restricted(_) => "Restricted",
+            Self::Expired(_) => "Expired",
             Self::Unattached(_) => "Unattached",
             Self::SaslUnderWay => "SaslUnderWay",
             Self::Opaque { .. } => "Opaque",

@@ -7,6 +7,7 @@
 mod attach;
 mod bind;
 mod dedicated;
+mod expired;
 mod handles;
 mod login;
 mod paging;

@@ -60,7 +60,13 @@ impl<D: Driver> FlowContext<'_, D> {
     /// locked in the meantime. If the earlier read was skipped or too slow, another read is worthwhile only for a
     /// known-good password, whose failure is the first sign of a password change. A name without an account is read
     /// again too, or its faster rejection would reveal that it has no account.
+    ///
+    /// The read logs in as the service account, so it would end the login that a client needs to change an expired
+    /// password. OpenLDAP does not count that rejection, so there is nothing to read.
     pub(super) fn needs_read(&self, sent: &Forwarded, verdict: &Verdict) -> bool {
+        if verdict.may_keep_login() {
+            return false;
+        }
         let is_readable = match sent.before.as_ref().map(|before| &before.found) {
             Some(Found::Account(_) | Found::Nobody) => true,
             Some(Found::Unreadable) => false,
