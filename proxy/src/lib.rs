@@ -36,6 +36,7 @@ mod net;
 pub mod readiness;
 mod refusal;
 mod relay;
+pub mod saves;
 pub mod search_cache;
 pub mod server;
 mod service_account;

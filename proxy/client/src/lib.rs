@@ -90,7 +90,7 @@ pub enum Form {
 pub struct Answer {
     /// Ends with a line feed.
     pub text: String,
-    /// False if a member did not flush, several people match, or a server cannot be reached.
+    /// False if a member did not apply or save a change, several people match, or a server cannot be reached.
     pub is_good: bool,
 }
 

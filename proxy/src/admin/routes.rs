@@ -297,7 +297,7 @@ async fn flush(
         Ok(report) => report,
         Err(reason) => return unresolved(&headers, reason),
     };
-    let status = if report.unreachable.is_empty() { StatusCode::OK } else { StatusCode::ACCEPTED };
+    let status = if report.is_complete() { StatusCode::OK } else { StatusCode::ACCEPTED };
     (status, answer(&headers, &report, text::flush)).into_response()
 }
 

@@ -22,7 +22,7 @@ use crate::net::resolve::Resolver;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends a request to a running proxy and writes the answer to `out`. Returns [`Outcome::Fault`] if a member did not
-/// acknowledge a change.
+/// acknowledge or save a change.
 pub fn run_verb(verb: &Verb, options: &AdminArgs, out: &mut impl Write) -> anyhow::Result<Outcome> {
     let form = form(options.output, matches!(verb, Verb::Report { .. }))?;
     let change = match verb {

@@ -62,7 +62,7 @@ impl Control {
         tokio::spawn(sweep_store(shared.clone(), settings.clone()));
         tokio::spawn(expire_devices(shared.clone()));
         tokio::spawn(shared.statistics.clone().count_jointly());
-        tokio::spawn(state_file.clone().run(settings.clone()));
+        tokio::spawn(state_file.clone().run(settings.clone(), shared.clone()));
         let peers: Arc<dyn Peers> = match shared.gate.cluster() {
             Some(cluster) => cluster.clone(),
             None => Arc::new(Alone),
@@ -71,7 +71,8 @@ impl Control {
         if let Some(opening) = opening {
             tokio::spawn(open_when_joined(shared.clone(), api.clone(), opening));
         }
-        tokio::spawn(member_watch.clone().run(api.clone(), settings.clone()));
+        tokio::spawn(member_watch.clone().run(api.clone()));
+        tokio::spawn(member_watch.clone().keep_saved(settings.clone()));
         tokio::spawn(admission::run(shared.status.clone(), settings.clone(), api.clone(), shared.clock));
         let (stop_auditor, auditor_stopped) = oneshot::channel::<()>();
         let auditor = Auditor { shared: shared.clone(), settings: settings.clone(), api: api.clone() };
@@ -102,7 +103,9 @@ impl Control {
         if tokio::time::timeout(admin::LAST_ANSWERS, auditor).await.is_err() {
             tracing::warn!("audit events are lost, because the last ones could not be written in time");
         }
-        member_watch.save(&settings.load().config);
+        if let Err(error) = member_watch.save(&settings.load().config) {
+            tracing::warn!(error, "the last change of the bypass or of the list of members is lost");
+        }
         state_file.close(&settings.load().config.cache);
     }
 }

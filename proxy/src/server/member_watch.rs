@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::state_file::files;
 use crate::admin::answers::Api;
-use crate::bypass::BypassOrder;
+use crate::bypass::SavedBypass;
 use crate::cluster::overview::{Oversight, SavedMembers};
 use crate::config::{Config, read_bounded};
+use crate::saves::Changed;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
@@ -35,26 +36,16 @@ pub(super) struct MemberWatch {
     bypass: Mutex<SavedBypass>,
 }
 
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct SavedBypass {
-    number: u64,
-    /// The end of the protection bypass, in seconds since 1970, or 0 if it was ended with `--end`.
-    until: u64,
-}
-
 impl MemberWatch {
     /// Resumes a protection bypass that has not ended yet, and restores the sign-outs from the status page.
     pub(super) fn open(shared: &Arc<Shared>, config: &Config) -> Arc<Self> {
         shared.spent_tokens.merge(read(config, SPENT_TOKENS_FILE), shared.clock.since_1970());
         let saved: SavedBypass = read(config, BYPASS_FILE);
-        let remaining = Duration::from_secs(saved.until).saturating_sub(shared.clock.since_1970());
-        let order = BypassOrder { number: saved.number, remaining_milliseconds: remaining.as_millis() as u64 };
-        shared.bypass.adopt(order, shared.clock.now());
+        shared.bypass.restore(saved, shared.clock.since_1970(), shared.clock.now());
         Arc::new(Self { shared: shared.clone(), written: Mutex::default(), bypass: Mutex::new(saved) })
     }
 
-    pub(super) async fn run(self: Arc<Self>, api: Arc<Api>, settings: Arc<ArcSwap<Settings>>) {
+    pub(super) async fn run(self: Arc<Self>, api: Arc<Api>) {
         let shared = &self.shared;
         let is_pod = shared.overview.oversight() == Oversight::Nothing;
         let interval = if is_pod { INTERVAL_AMONG_PODS } else { COMPARISON_INTERVAL };
@@ -75,43 +66,62 @@ impl MemberWatch {
                 (true, false) => tracing::info!("the bypass has ended"),
                 (false, false) | (true, true) => {}
             }
-            self.save(&settings.load().config);
             tokio::time::sleep(TICK).await;
         }
     }
 
-    /// Writes the files whose contents have changed.
-    pub(super) fn save(&self, config: &Config) {
-        let Shared { clock, bypass, overview, .. } = &*self.shared;
-        let members = overview.members();
-        if let Some(cluster) = config.cluster.as_ref().filter(|_| !members.is_empty()) {
-            self.write(SavedMembers::path(config), &SavedMembers::new(cluster, members));
-        }
-        let BypassOrder { number, remaining_milliseconds } = bypass.order(clock.now());
-        let mut saved = self.bypass.lock();
-        if number != saved.number {
-            let until = clock.since_1970() + Duration::from_millis(remaining_milliseconds);
-            *saved = SavedBypass { number, until: if remaining_milliseconds == 0 { 0 } else { until.as_secs() } };
-        }
-        if number != 0 {
-            self.write(beside_state_file(config, BYPASS_FILE), &*saved);
-        }
-        let spent_tokens = self.shared.spent_tokens.list();
-        if !spent_tokens.is_empty() {
-            self.write(beside_state_file(config, SPENT_TOKENS_FILE), &spent_tokens);
+    /// Writes the files regularly, and whenever a command waits for that.
+    #[expect(clippy::disallowed_methods, reason = "a slow disk must not block the control thread")]
+    pub(super) async fn keep_saved(self: Arc<Self>, settings: Arc<ArcSwap<Settings>>) {
+        let requests = self.shared.saves.of(Changed::Orders);
+        loop {
+            let _ = tokio::time::timeout(TICK, requests.arrival()).await;
+            let batch = requests.batch();
+            let settings = settings.load_full();
+            let mut error = None;
+            if settings.config.cache.state_file.is_some() {
+                let watch = self.clone();
+                let saved = tokio::task::spawn_blocking(move || watch.save(&settings.config)).await;
+                error = saved.map_or_else(|panic| Some(panic.to_string()), Result::err);
+            }
+            requests.answer(batch, error);
         }
     }
 
+    /// Writes the files whose contents have changed. Fails if the bypass or the list of members was not saved.
+    ///
     /// A write that fails is repeated silently. The status already reports the state file, which is in the same folder.
-    fn write(&self, path: Option<PathBuf>, value: &impl Serialize) {
-        let Some(path) = path else { return };
-        let Ok(contents) = serde_json::to_vec_pretty(value) else { return };
+    pub(super) fn save(&self, config: &Config) -> Result<(), String> {
+        let Shared { clock, bypass, overview, spent_tokens, .. } = &*self.shared;
+        // Locked until the end, so that the write at shutdown is not overwritten by an earlier one.
+        let mut saved = self.bypass.lock();
+        *saved = saved.updated(bypass.order(clock.now()), clock.since_1970());
+        let mut result = Ok(());
+        if saved.number != 0 {
+            result = self.write(beside_state_file(config, BYPASS_FILE), &*saved);
+        }
+        let members = overview.members();
+        if let Some(cluster) = config.cluster.as_ref().filter(|_| !members.is_empty()) {
+            result = result.and(self.write(SavedMembers::path(config), &SavedMembers::new(cluster, members)));
+        }
+        let spent_tokens = spent_tokens.list();
+        if !spent_tokens.is_empty() {
+            // No command waits for the sign-outs.
+            let _ = self.write(beside_state_file(config, SPENT_TOKENS_FILE), &spent_tokens);
+        }
+        result
+    }
+
+    fn write(&self, path: Option<PathBuf>, value: &impl Serialize) -> Result<(), String> {
+        let Some(path) = path else { return Ok(()) };
+        let contents = serde_json::to_vec_pretty(value).map_err(|error| error.to_string())?;
         let mut written = self.written.lock();
-        if written.get(&path) != Some(&contents)
-            && files::replace::<io::Error>(&path, |mut file| file.write_all(&contents)).is_ok()
-        {
+        if written.get(&path) != Some(&contents) {
+            let replaced = files::replace::<io::Error>(&path, |mut file| file.write_all(&contents));
+            replaced.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
             written.insert(path, contents);
         }
+        Ok(())
     }
 }
 

@@ -40,6 +40,7 @@ use crate::clock::Clock;
 use crate::cluster;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::mesh::{Host, Process};
+use crate::cluster::peers::Awaited;
 use crate::cluster::roster::Peer;
 use crate::cluster::start::{Bound, ClusterError};
 use crate::cluster::waiter::Waiter;
@@ -263,6 +264,10 @@ impl Host for ClusterHost {
 
     fn answer(&self, query: &[u8]) -> Vec<u8> {
         self.0.statistics.answer(query).unwrap_or_else(|| answers::answer_member(&self.0, query))
+    }
+
+    fn answer_later(&self, query: &[u8]) -> Option<Awaited<'static, Vec<u8>>> {
+        answers::answer_member_later(&self.0, query)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The result of clearing cached failures. It is carried in the URL of the result page, so that every member can show
 //! it, and reloading the page does not clear them again.
 
-use bindproxy_help_desk::api::{BlockReport, FlushReport, Unresolved};
+use bindproxy_help_desk::api::{BlockReport, FlushReport, Unresolved, Unsaved};
 use serde::{Deserialize, Serialize};
 
 use super::cookie::Signer;
@@ -21,6 +21,8 @@ pub(super) enum Outcome {
         lasting: bool,
         /// One sentence for each source whose soft lockout block was lifted.
         ended_blocks: Vec<String>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        unsaved: Vec<Unsaved>,
     },
     /// The name is not that of exactly one user.
     NoMatch,
@@ -31,9 +33,9 @@ pub(super) enum Outcome {
 impl Outcome {
     pub(super) fn of(flushed: Result<FlushReport, Unresolved>) -> Self {
         match flushed {
-            Ok(FlushReport { no_match: None, unreachable, lasting, blocks, .. }) => {
+            Ok(FlushReport { no_match: None, unreachable, lasting, blocks, unsaved, .. }) => {
                 let ended_blocks = blocks.iter().flat_map(|it| &it.ended).map(BlockReport::ended_sentence).collect();
-                Self::Cleared { unreachable, lasting, ended_blocks }
+                Self::Cleared { unreachable, lasting, ended_blocks, unsaved }
             }
             Ok(_) | Err(_) => Self::NoMatch,
         }

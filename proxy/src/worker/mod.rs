@@ -38,6 +38,7 @@ use crate::config::Config;
 use crate::directory_server::connection::connect::Dialer;
 use crate::gate::Gate;
 use crate::metrics::Metrics;
+use crate::saves::Saves;
 use crate::search_cache::{SearchCache, Surroundings};
 use crate::spent_tokens::SpentTokens;
 use crate::statistics::Statistics;
@@ -67,6 +68,7 @@ pub struct Shared {
     pub retirement: Retirement,
     pub bypass: Bypass,
     pub spent_tokens: SpentTokens,
+    pub saves: Saves,
     pub overview: Arc<Overview>,
     pub(crate) access_log: Arc<Queues>,
     pub(crate) logged_in_requests: Arc<RequestBudget>,
@@ -136,6 +138,7 @@ impl Shared {
             clock,
             bypass: Bypass::default(),
             spent_tokens: SpentTokens::default(),
+            saves: Saves::default(),
             overview: Arc::default(),
             statistics: Statistics::new(gate.clone()),
             searches: SearchCache::new(Box::new(gate.clone()), metrics.search_cache()),

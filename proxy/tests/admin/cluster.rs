@@ -242,7 +242,9 @@ fn a_flush_names_the_members_that_acknowledged_it_and_the_unreachable_ones() {
     let all = cluster.server.flush(r#"{"all": true}"#).json();
     assert_eq!((&all["removed"], &all["unreachable"]), (&json!(1), &json!(["corp-2"])));
     assert_eq!(*cluster.others.barriers.lock(), 2);
-    assert_eq!(*cluster.others.frames.lock(), Vec::<Vec<u8>>::new(), "facts do the rest");
+    let frames = cluster.others.frames.lock().clone();
+    let queries: Vec<_> = frames.iter().step_by(2).map(|frame| String::from_utf8_lossy(frame)).collect();
+    assert_eq!(queries, [r#"{"kind":"save","changed":"cache"}"#; 4], "facts do the rest");
 }
 
 #[test]

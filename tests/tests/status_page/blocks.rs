@@ -101,3 +101,17 @@ fn a_flush_request_after_the_session_has_ended_is_not_dropped_silently() {
     desk.click("Sign in", "Clear cached failures?");
     desk.assert_shows(&["for Alice Moreau (alice)?"], &[]);
 }
+
+#[test]
+fn the_result_of_a_flush_says_that_it_could_not_be_saved() {
+    let (site, _) = site();
+    let files = Scratch::new("unsaved");
+    let key = files.write("key", new_hash_key());
+    // A folder in place of the temporary file makes every write fail.
+    std::fs::create_dir(files.join("state.new")).unwrap();
+    let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join("state").display());
+    let desk = Desk::open(site.soft_lockout("").section("cache", &cache), "");
+    desk.read("/status/forget?name=alice");
+    desk.click("Clear failures", "Cleared");
+    desk.assert_shows(&["Cleared but not saved", "cannot write", "a restart can undo it"], &[]);
+}

@@ -91,11 +91,33 @@ pub struct ChangeReport {
     pub unreachable: Vec<String>,
     /// Node names of the members whose release does not know the change.
     pub too_old: Vec<String>,
+    /// The members that have applied the change, but have not saved it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved: Vec<Unsaved>,
+}
+
+/// A member at which a change is in effect, but a restart could undo it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Unsaved {
+    /// The member's node name.
+    pub member: String,
+    pub reason: String,
+}
+
+impl Unsaved {
+    /// Says what follows from a change that is not saved.
+    pub const CONSEQUENCE: &str = "The change is in effect, but a restart can undo it until it is saved. The proxy keeps \
+                                   trying. To confirm that it is saved, repeat the request.";
+
+    pub fn sentence(&self) -> String {
+        format!("Not saved on {}: {}.", self.member, self.reason)
+    }
 }
 
 impl ChangeReport {
     pub fn is_complete(&self) -> bool {
-        self.unreachable.is_empty() && self.too_old.is_empty()
+        self.unreachable.is_empty() && self.too_old.is_empty() && self.unsaved.is_empty()
     }
 }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::block::BlockReport;
+use super::cluster::Unsaved;
 use super::explain::BlockedAccount;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +37,15 @@ pub struct FlushReport {
     /// The effect of the flush on blocked sources. Missing if the configuration never blocks a source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<FlushedBlocks>,
+    /// The members that have flushed, but have not saved the flush.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved: Vec<Unsaved>,
+}
+
+impl FlushReport {
+    pub fn is_complete(&self) -> bool {
+        self.unreachable.is_empty() && self.unsaved.is_empty()
+    }
 }
 
 /// The effect of a flush on the sources that are blocked after too many guesses.

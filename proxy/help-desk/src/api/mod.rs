@@ -21,7 +21,7 @@ pub use bindproxy_core::account::people::Person;
 pub use block::{BlockReport, BlockedSource};
 pub use check::{CheckFinding, CheckReport, CheckResult};
 pub use cluster::{
-    ChangeReport, ClusterReport, Comparison, MemberReport, MemberStanding, MissingMember, MissingReason,
+    ChangeReport, ClusterReport, Comparison, MemberReport, MemberStanding, MissingMember, MissingReason, Unsaved,
 };
 pub use elsewhere::{Elsewhere, Place};
 pub use explain::{

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use bindproxy_terminal::{safe, whole};
 
+use super::change::not_saved;
 use super::layout::{age, facts, list, table};
 use crate::api::{BlockedAccount, FlushReport, FlushedBlocks};
 use crate::words::counted;
@@ -24,6 +25,7 @@ pub fn flush(report: &FlushReport) -> String {
         text += &ended(blocks);
         text += &remaining(blocks);
     }
+    text += &not_saved(&report.unsaved);
     if report.unreachable.is_empty() {
         return text;
     }

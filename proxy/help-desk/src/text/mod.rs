@@ -265,6 +265,7 @@ mod tests {
         let flushed = flush(&FlushReport {
             acknowledged: vec![evil.to_owned()],
             unreachable: vec![evil.to_owned()],
+            unsaved: vec![crate::api::Unsaved { member: evil.to_owned(), reason: evil.to_owned() }],
             ..Default::default()
         });
         assert!(status(&report).contains(", 1 name (10.0 %)\n"));

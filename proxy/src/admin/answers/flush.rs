@@ -12,15 +12,21 @@ use bindproxy_help_desk::words::{did_you_mean, shortened};
 use super::name_search::NameSearch;
 use super::pasted::Pasted;
 use super::query::{self, FlushShortReply, Query};
+use super::saving::SAVE_LIMIT;
 use super::subject::{Fit, Subject};
 use super::{Answers, Api};
 use crate::admin::api::Requester;
+use crate::saves::Changed;
 use crate::worker::Shared;
 use crate::worker::settings::await_purge;
 
 /// Time limit for the other members to flush. It is below the 15 s of the HTTP request, so that the caller still learns
 /// which members did not answer.
 const PEER_FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The wait for the disks also ends this long after the request began, so that a slow lookup and a slow disk together do
+/// not hide the result behind the time limit of the HTTP request.
+const SAVING_ENDS_AFTER: Duration = Duration::from_secs(14);
 
 /// The maximum number of flushes that wait for [`Api::take_flushes`].
 const MAX_PENDING_FLUSHES: usize = 1000;
@@ -79,13 +85,21 @@ impl Api {
         };
         self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
-        let (Answers { views, mut missing }, blocks) = match query {
-            None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before, began)),
-            Some(query) => {
-                let gathered = self.peers.gather(Some(query::encoded(&query)), PEER_FLUSH_TIMEOUT).await;
-                (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before, began).await)
+        let spreading = async {
+            match query {
+                None => tokio::join!(self.await_members(own), self.blocks_after_flush(blocks_before, began)),
+                Some(query) => {
+                    let gathered = self.peers.gather(Some(query::encoded(&query)), PEER_FLUSH_TIMEOUT).await;
+                    (Answers::of(gathered, &self.node_name, own), self.blocks_after_flush(blocks_before, began).await)
+                }
             }
         };
+        let limit = SAVE_LIMIT.min(SAVING_ENDS_AFTER.saturating_sub(self.shared.clock.now().since(began)));
+        // `biased` sends the flush before the request to save it. They run together, so that a member that hangs is
+        // waited for only once.
+        let ((Answers { views, mut missing }, blocks), mut unsaved) =
+            tokio::join!(biased; spreading, self.save_at_all(Changed::Cache, limit));
+        unsaved.retain(|it| views.iter().any(|(node, _)| *node == it.member));
         missing.extend(self.absent_members().into_iter().filter(|name| views.iter().all(|(node, _)| node != name)));
         missing.sort();
         missing.dedup();
@@ -103,6 +117,7 @@ impl Api {
             acknowledged: views.into_iter().map(|(node, _)| node).collect(),
             unreachable: missing,
             blocks,
+            unsaved,
         })
     }
 

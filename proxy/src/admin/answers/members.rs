@@ -14,6 +14,7 @@ use crate::admin::api::Requester;
 use crate::bypass::BypassOrder;
 use crate::cluster::overview::{KnownMembers, Profile, RemovalError};
 use crate::cluster::peers::Gathered;
+use crate::saves::Changed;
 use crate::spent_tokens::{Token, TokenList};
 use crate::upstream::safety::Circumstances;
 use crate::worker::Shared;
@@ -108,10 +109,19 @@ impl Api {
         report
     }
 
-    /// Like [`Self::exchange_profiles`]. The absent members and the `expected` ones must answer too.
+    /// Like [`Self::exchange_profiles`]. The absent members and the `expected` ones must answer too, and all must save
+    /// the change.
     async fn apply_to_all(&self, members: KnownMembers, expected: Vec<String>) -> ChangeReport {
-        let mut report = self.exchange_profiles(members, CHANGE_LIMIT).await;
-        let ChangeReport { message: _, acknowledged, unreachable, too_old } = &mut report;
+        // `biased` sends the change before the request to save it. They run together, so that a member that hangs is
+        // waited for only once.
+        let (report, unsaved) = tokio::join!(
+            biased;
+            self.exchange_profiles(members, CHANGE_LIMIT),
+            self.save_at_all(Changed::Orders, CHANGE_LIMIT)
+        );
+        let mut report = ChangeReport { unsaved, ..report };
+        let ChangeReport { message: _, acknowledged, unreachable, too_old, unsaved } = &mut report;
+        unsaved.retain(|it| acknowledged.contains(&it.member));
         unreachable.extend(self.absent_members().into_iter().chain(expected));
         unreachable.retain(|name| !acknowledged.contains(name) && !too_old.contains(name));
         unreachable.sort();

@@ -53,6 +53,7 @@ pub mod pasted;
 mod query;
 mod records;
 mod report;
+mod saving;
 mod several;
 mod soft_lockout;
 mod sprays;
@@ -64,6 +65,7 @@ use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
 pub use members::BypassCommand;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
+pub use saving::answer_member_later;
 pub(crate) use users::MAX_LOOKUPS_PER_REQUEST;
 use users::Users;
 
@@ -230,7 +232,8 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
         }
         Query::Blocked { extra_guesses } => query::encoded(&blocked_accounts::view(&shared.gate, extra_guesses)),
         Query::Spend { token } => query::encoded(&shared.spent_tokens.spend(token, shared.clock.since_1970())),
-        Query::Unknown => return Err(QueryError::Unknown),
+        // `answer_member_later` answers a request to save.
+        Query::Save { .. } | Query::Unknown => return Err(QueryError::Unknown),
     })
 }
 

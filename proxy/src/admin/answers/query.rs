@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bypass::BypassOrder;
 use crate::cluster::overview::KnownMembers;
+use crate::saves::Changed;
 use crate::spent_tokens::Token;
 
 /// The longest query that this member accepts.
@@ -66,6 +67,8 @@ pub(super) enum Query {
     Profile { bypass: BypassOrder, members: KnownMembers },
     /// Reject the status page session or form with this token from now on. Releases up to 0.9.0 do not know this query.
     Spend { token: Token },
+    /// Save what a command has changed, and reply when that is done. Releases up to 0.10.0 do not know this query.
+    Save { changed: Changed },
     /// A query of a later version.
     #[serde(other)]
     Unknown,
@@ -193,6 +196,7 @@ mod tests {
                 r#"{"kind":"explain","keys":["abababababababababababababababab"]}"#,
             ),
             (Query::ExplainShort { short: "~1a2b3c4d".to_owned() }, r#"{"kind":"explainShort","short":"~1a2b3c4d"}"#),
+            (Query::Save { changed: Changed::Cache }, r#"{"kind":"save","changed":"cache"}"#),
             (Query::Mode, r#"{"kind":"mode"}"#),
             (Query::Reach, r#"{"kind":"reach"}"#),
             (Query::Report { first: Day(20_809), packed: true }, r#"{"kind":"report","first":20809,"packed":true}"#),

@@ -44,6 +44,7 @@ use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::handle::{ClusterHandle, GatherReply, Input};
 use crate::cluster::overview::Overview;
+use crate::cluster::peers::Awaited;
 use crate::cluster::roster::Peer;
 use crate::cluster::waiter::Waiter;
 use crate::metrics::{ClusterMetrics, Metrics};
@@ -78,6 +79,8 @@ pub trait Host: Send {
 
     /// Answers a member's query about statistics, or on behalf of its admin API.
     fn answer(&self, query: &[u8]) -> Vec<u8>;
+    /// Returns the future reply if the query has to wait for the disk, which must not block the cluster's thread.
+    fn answer_later(&self, query: &[u8]) -> Option<Awaited<'static, Vec<u8>>>;
 }
 
 pub(super) struct Mesh {

@@ -46,9 +46,7 @@ impl Mesh {
                 NodeEffect::Merged(learned) => self.process.host.learned(&learned),
                 NodeEffect::Refreshed => self.process.host.refreshed(),
                 NodeEffect::Searches(update) => self.process.host.searches(&update),
-                NodeEffect::Answer { link, number, query } => {
-                    events.push_back(NodeEvent::Answered { link, number, body: self.process.host.answer(&query) });
-                }
+                NodeEffect::Answer { link, number, query } => events.extend(self.answer(link, number, &query)),
                 NodeEffect::Gathered { number, from, body } => {
                     if let Some(replies) = self.gathers.borrow().get(&number) {
                         let _ = replies.send(GatherReply::From(from, body));
@@ -86,6 +84,19 @@ impl Mesh {
                 }
             }
         }
+    }
+
+    /// Returns the reply to a member's query, unless it is sent later.
+    fn answer(&self, link: LinkId, number: u64, query: &[u8]) -> Option<NodeEvent> {
+        let Some(reply) = self.process.host.answer_later(query) else {
+            return Some(NodeEvent::Answered { link, number, body: self.process.host.answer(query) });
+        };
+        let events = self.events.clone();
+        tokio::task::spawn_local(async move {
+            // If the cluster's thread is ending, the other member gets no reply.
+            let _ = events.send(NodeEvent::Answered { link, number, body: reply.await }).await;
+        });
+        None
     }
 
     fn permit(&self, ask: AskId, permission: Permission) {

@@ -13,14 +13,17 @@ pub(in crate::server) fn replace<E: From<io::Error>>(
     fill: impl FnOnce(&File) -> Result<(), E>,
 ) -> Result<(), E> {
     let new = path.with_added_extension("new");
-    let write = || {
+    let write = || -> Result<(), E> {
         let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         fill(&file)?;
         file.sync_all()?;
         Ok(fs::rename(&new, path)?)
     };
     // Remove the partial file. If the disk is full, it would keep the disk full.
-    write().inspect_err(|_| drop(fs::remove_file(&new)))
+    write().inspect_err(|_| drop(fs::remove_file(&new)))?;
+    // Without this, a power loss could undo the rename. Some file systems cannot sync a folder.
+    let _ = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    Ok(())
 }
 
 /// Moves a file that cannot be read to the first free one of `NAME.unusable`, `NAME.unusable.2` and so on.

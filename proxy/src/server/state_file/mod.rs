@@ -30,7 +30,9 @@ use self::format::{Contents, Extent, SealError, Unreadable};
 use self::memory_copy::MemoryFolder;
 use crate::config::{Cache, HashKey};
 use crate::gate::{Gate, SavedCounts, Urgency};
+use crate::saves::Changed;
 use crate::status::Status;
+use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
 /// The shortest time between two writes.
@@ -142,18 +144,26 @@ impl StateFile {
         }
     }
 
-    /// Writes the file whenever the negative cache has changed, until the task is aborted.
+    /// Writes the file whenever the negative cache has changed, until the task is aborted. A flush ends the pause
+    /// between two writes, and gets the result of the next one.
     #[expect(
         clippy::disallowed_methods,
         reason = "the control thread owns no sessions, and a large store takes a while"
     )]
-    pub(super) async fn run(self: Arc<Self>, settings: Arc<ArcSwap<Settings>>) {
+    pub(super) async fn run(self: Arc<Self>, settings: Arc<ArcSwap<Settings>>, shared: Arc<Shared>) {
+        let requests = shared.saves.of(Changed::Cache);
         let mut pause = MIN_WRITE_INTERVAL;
         let mut written_at = Instant::now();
         let mut backoff = Backoff::default();
         let mut last_settings = settings.load_full();
         loop {
-            tokio::time::sleep(pause).await;
+            let _ = tokio::time::timeout(pause, requests.arrival()).await;
+            let is_requested = requests.are_waiting();
+            // A member writes nothing until it has joined, so a flush has to wait for that.
+            if is_requested && let Some(cluster) = self.gate.cluster() {
+                cluster.joined().await;
+            }
+            let batch = requests.batch();
             let (settings, file) = (settings.load_full(), self.clone());
             if !Arc::ptr_eq(&settings, &last_settings) {
                 // The reload may have changed the path or the key.
@@ -162,11 +172,12 @@ impl StateFile {
             }
             if settings.config.cache.state_file.is_none() {
                 self.update(&settings.config.cache, Urgency::Change);
+                requests.answer(batch, None);
                 continue;
             }
             let began = Instant::now();
             let least = if written_at.elapsed() >= REFRESH_INTERVAL { Urgency::Refresh } else { Urgency::Change };
-            let is_due = backoff.is_due(began);
+            let is_due = is_requested || backoff.is_due(began);
             let taken = tokio::task::spawn_blocking(move || {
                 let cache = &settings.config.cache;
                 // The error asks the administrator to move the file away, which must take effect without a delay.
@@ -176,6 +187,9 @@ impl StateFile {
                 file.update(cache, least)
             })
             .await;
+            if is_requested {
+                requests.answer(batch, taken.as_ref().err().map(ToString::to_string).or_else(|| self.write_error()));
+            }
             if self.taken_over.lock().is_some() {
                 backoff = Backoff::default();
             } else if is_due {
@@ -192,6 +206,12 @@ impl StateFile {
                 Some(Urgency::Change) => MIN_WRITE_INTERVAL.max(began.elapsed() * PAUSE_PER_WRITE_TIME),
             };
         }
+    }
+
+    /// Returns why the last call of [`Self::update`] has failed.
+    fn write_error(&self) -> Option<String> {
+        let StateFileReport { path, unread: _, write_error } = self.status.state_file()?;
+        Some(format!("cannot write {path}: {}", write_error?))
     }
 
     /// Reads the file if its path is new, writes it if it lacks a change of at least this urgency, and shows the result

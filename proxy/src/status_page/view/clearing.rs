@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_help_desk::api::Explanation;
+use bindproxy_help_desk::api::{Explanation, Unsaved};
 use maud::{Html, html};
 
 use super::forms::query;
@@ -43,6 +43,7 @@ pub(in crate::status_page) fn question(name: &str, who: &str, form: u64, visitor
 /// is shown above the updated section about the user.
 pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration) -> (&'static str, Html) {
     let title = match outcome {
+        Outcome::Cleared { unsaved, .. } if !unsaved.is_empty() => "Cleared but not saved",
         Outcome::Cleared { .. } => "Cleared",
         Outcome::NoMatch => "Nothing to clear",
         Outcome::Repeated => "Already sent",
@@ -54,13 +55,16 @@ pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration
                 span { (ago(now.as_secs().saturating_sub(*at))) }
             }
             @match outcome {
-                Outcome::Cleared { unreachable, lasting, ended_blocks } => {
+                Outcome::Cleared { unreachable, lasting, ended_blocks, unsaved } => {
                     @if !unreachable.is_empty() {
                         p.error role="alert" {
                             "Not reached: " (unreachable.join(", ")) ". "
                             @if *lasting { "They clear the failures as soon as they reconnect." }
                             @else { "Repeat this with the full name." }
                         }
+                    }
+                    @if !unsaved.is_empty() {
+                        p.error role="alert" { @for member in unsaved { (member.sentence()) " " } (Unsaved::CONSEQUENCE) }
                     }
                     @for sentence in ended_blocks { p { (sentence) } }
                 }

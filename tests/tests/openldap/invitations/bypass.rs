@@ -10,7 +10,7 @@ use super::{BAD_INPUT, FAULT, FILE, Host, assert_in_order};
 const REMAINING: &str = "bindproxy_bypass_remaining_seconds";
 
 /// Returns true if the old password reaches the directory.
-fn is_forwarded(host: &Host, slapd: &Slapd, dn: &str) -> bool {
+pub(super) fn is_forwarded(host: &Host, slapd: &Slapd, dn: &str) -> bool {
     let before = slapd.binds(dn);
     assert_eq!(host.login(dn, "old"), INVALID_CREDENTIALS);
     slapd.binds(dn) > before

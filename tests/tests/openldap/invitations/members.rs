@@ -60,6 +60,10 @@ impl Host {
 }
 
 impl Running {
+    pub(super) fn crash(mut self) {
+        self.process.kill();
+    }
+
     pub(super) fn stop(mut self) {
         self.process.signal(Signal::TERM);
         assert!(self.process.wait(3 * PATIENCE).success());

@@ -6,6 +6,7 @@ mod editing;
 mod members;
 mod new_host;
 mod oversight;
+mod saving;
 mod site;
 mod updates;
 
