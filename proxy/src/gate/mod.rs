@@ -155,6 +155,11 @@ impl Gate {
         flushed
     }
 
+    /// Ends the block of an account, on this member and on the others.
+    pub fn flush_account(&self, account: AccountId) {
+        self.publish(Vec::from_iter(self.cache.flush_account(account, self.time.now())));
+    }
+
     /// Counts and logs changes of the negative cache, and gossips them to the other members.
     #[inline]
     pub fn publish(&self, effects: Vec<StoreEffect>) {

@@ -81,7 +81,7 @@ async fn clear(page: Arc<Page>, form: u64, name: String, by: Requester) -> Recei
     let login = by.login.clone();
     let (_, flushed) = tokio::join!(page.api.share_spent(token), page.api.flush(FlushRequest::Name(name.clone()), by));
     let outcome = Outcome::of(flushed);
-    if matches!(outcome, Outcome::Cleared { .. }) {
+    if matches!(outcome, Outcome::Cleared { .. } | Outcome::StillBlocked(_)) {
         page.log(&name, |name| {
             tracing::info!(%name, by = login.as_deref(), "cached failures cleared from the status page");
         });

@@ -24,6 +24,8 @@ pub(super) enum Outcome {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         unsaved: Vec<Unsaved>,
     },
+    /// See [`FlushReport::still_blocked`].
+    StillBlocked(String),
     /// The name is not that of exactly one user.
     NoMatch,
     /// The form was submitted before, and this member does not have the result of the first submission.
@@ -33,6 +35,7 @@ pub(super) enum Outcome {
 impl Outcome {
     pub(super) fn of(flushed: Result<FlushReport, Unresolved>) -> Self {
         match flushed {
+            Ok(FlushReport { still_blocked: Some(sentence), .. }) => Self::StillBlocked(sentence),
             Ok(FlushReport { no_match: None, unreachable, lasting, blocks, unsaved, .. }) => {
                 let ended_blocks = blocks.iter().flat_map(|it| &it.ended).map(BlockReport::ended_sentence).collect();
                 Self::Cleared { unreachable, lasting, ended_blocks, unsaved }

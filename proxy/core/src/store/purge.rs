@@ -6,6 +6,7 @@ use super::fact::{Fact, FailureFact, Stamp};
 use super::key::{NameKey, NameKeys};
 use super::record::{AccountEvent, AccountFact, EventKind, RecordKey};
 use super::ttl::EventTime;
+use crate::account::AccountId;
 use crate::time::Tick;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,14 @@ impl<W> BindCache<W> {
                 Flushed { removed, effects: vec![effect] }
             }
         }
+    }
+
+    /// Ends the block of an account and the failures in its record, which a flush of its names may not reach: after a
+    /// key rotation, the record has only the hashes of those names under the former key.
+    #[must_use = "effects must be published"]
+    pub fn flush_account(&self, account: AccountId, now: Tick) -> Option<StoreEffect> {
+        let until = now.after(self.policy.load().max_clock_skew);
+        self.add_event(RecordKey::Account(account), EventKind::FailuresForgotten, until)
     }
 
     /// Returns the last flush of this name, or of another name of its account. A write does not count, because an

@@ -37,6 +37,9 @@ pub struct FlushReport {
     /// The effect of the flush on blocked sources. Missing if the configuration never blocks a source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<FlushedBlocks>,
+    /// A message if the block of the flushed user remains, or may remain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub still_blocked: Option<String>,
     /// The members that have flushed, but have not saved the flush.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsaved: Vec<Unsaved>,
@@ -44,7 +47,7 @@ pub struct FlushReport {
 
 impl FlushReport {
     pub fn is_complete(&self) -> bool {
-        self.unreachable.is_empty() && self.unsaved.is_empty()
+        self.unreachable.is_empty() && self.still_blocked.is_none() && self.unsaved.is_empty()
     }
 }
 

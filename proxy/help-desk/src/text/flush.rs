@@ -25,6 +25,9 @@ pub fn flush(report: &FlushReport) -> String {
         text += &ended(blocks);
         text += &remaining(blocks);
     }
+    if let Some(sentence) = &report.still_blocked {
+        let _ = writeln!(text, "\n{}", whole(sentence));
+    }
     text += &not_saved(&report.unsaved);
     if report.unreachable.is_empty() {
         return text;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bindproxy_core::account::people::{People, Person, bind_names, is_computer};
-use bindproxy_core::account::{AccountState, Directory};
+use bindproxy_core::account::{AccountState, Directory, DirectoryTime};
 use bindproxy_help_desk::words::NOT_RESPONDING;
 use thiserror::Error;
 
@@ -68,6 +68,7 @@ impl From<InquiryError> for LookupError {
 pub(crate) struct Matches {
     pub(crate) people: Vec<(Entry, Person)>,
     pub(crate) directory: Arc<Directory>,
+    pub(crate) now: DirectoryTime,
     pub(crate) truncated: bool,
     pub(crate) cut_by: Option<SearchLimit>,
 }
@@ -194,8 +195,8 @@ impl DirectoryLookup {
     }
 
     fn matches(&self, found: Found) -> Matches {
-        let Found { directory, now: _, entries, counts: _, truncated, cut_by } = found;
-        Matches { people: self.with_persons(entries), directory, truncated, cut_by }
+        let Found { directory, now, entries, counts: _, truncated, cut_by } = found;
+        Matches { people: self.with_persons(entries), directory, now, truncated, cut_by }
     }
 
     /// Returns the user of each bind name that has one. With each user come the usual bind names of the account, such

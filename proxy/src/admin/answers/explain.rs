@@ -47,7 +47,7 @@ impl Api {
     }
 
     async fn explain_subject(&self, subject: Subject) -> Result<Explanation, Unresolved> {
-        let Subject { names, person, fit, search } = subject;
+        let Subject { names, person, account: _, fit, search } = subject;
         let first = names.first().map_or("", String::as_str);
         let lookup = self.directory_lookup();
         let asked = accounts::ask(&lookup, first).await;
@@ -160,13 +160,13 @@ impl Api {
         let is_whole = |name: &&String| self.shared.gate.cache().hasher().name_key(name.as_bytes()).short() == short.0;
         if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
             let subject = match self.subject(&Pasted::new(name)).await {
-                Ok(Subject { mut names, person: person @ Some(_), fit: Fit::Exact, search }) => {
+                Ok(Subject { mut names, person: person @ Some(_), account, fit: Fit::Exact, search }) => {
                     names.extend((!names.contains(name)).then(|| name.clone()));
-                    Subject { names, person, fit: Fit::Exact, search }
+                    Subject { names, person, account, fit: Fit::Exact, search }
                 }
                 other => {
                     let search = other.map_or(NameSearch::Impossible, |subject| subject.search);
-                    Subject { names: vec![name.clone()], person: None, fit: Fit::Exact, search }
+                    Subject { names: vec![name.clone()], person: None, account: None, fit: Fit::Exact, search }
                 }
             };
             return self.explain_subject(subject).await;

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::account::AccountId;
+use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::sprays::Sprays;
 use bindproxy_core::store::{FlushScope, Flushed};
 use bindproxy_help_desk::api::{FlushReport, FlushRequest, Unresolved};
@@ -39,6 +41,17 @@ pub struct Flush {
     pub by: Requester,
 }
 
+/// What a flush of one user applies to.
+#[derive(Default)]
+struct User {
+    names: Vec<String>,
+    accounts: Vec<AccountId>,
+    /// Why the directory could not tell the account, if the proxy does not know it either.
+    failed_lookup: Option<String>,
+    /// A message if no account or failure has exactly this name.
+    no_match: Option<String>,
+}
+
 impl Api {
     /// Returns the flushes since the last call.
     pub fn take_flushes(&self) -> VecDeque<Flush> {
@@ -59,9 +72,9 @@ impl Api {
             FlushRequest::Name(raw) => Some(Pasted::new(raw)),
         };
         let short_hash = who.as_ref().and_then(Pasted::short_hash);
-        let (names, no_match) = match &who {
-            Some(who) if short_hash.is_none() => self.names_to_flush(who).await?,
-            Some(_) | None => (Vec::new(), None),
+        let User { names, accounts, failed_lookup, no_match } = match &who {
+            Some(who) if short_hash.is_none() => self.user_to_flush(who).await?,
+            Some(_) | None => User::default(),
         };
         let blocks_before = self.blocks_before_flush();
         let (query, flushed) = match (&who, short_hash) {
@@ -73,6 +86,7 @@ impl Api {
                     flushed.removed += removed;
                     flushed.effects.extend(effects);
                 }
+                accounts.iter().for_each(|account| self.shared.gate.flush_account(*account));
                 (None, flushed)
             }
             (Some(_), Some(short)) => {
@@ -83,6 +97,7 @@ impl Api {
                 (unknown.then(|| Query::FlushShort { short: short.to_string() }), flushed)
             }
         };
+        let still_blocked = self.still_blocked(&accounts, failed_lookup.as_deref());
         self.note_flush(who.map(|who| names.first().cloned().unwrap_or(who.name)), by);
         let own = FlushShortReply { known: !flushed.effects.is_empty(), removed: flushed.removed as u64 };
         let spreading = async {
@@ -117,18 +132,34 @@ impl Api {
             acknowledged: views.into_iter().map(|(node, _)| node).collect(),
             unreachable: missing,
             blocks,
+            still_blocked,
             unsaved,
         })
     }
 
-    /// Returns the bind names to flush, and a message if no account or failure has exactly this name.
-    async fn names_to_flush(&self, who: &Pasted) -> Result<(Vec<String>, Option<String>), Unresolved> {
+    async fn user_to_flush(&self, who: &Pasted) -> Result<User, Unresolved> {
         let subject = self.subject(who).await?;
         let no_match = no_match_message(who, &subject);
         // A partial match must not be flushed, because `flush ali` may not mean Alice. But the name is flushed as it was
         // written, because a member that did not answer may have failures under it.
         let names = if no_match.is_some() { self.literal_names(who) } else { subject.names };
-        Ok((names, no_match))
+        let accounts = match subject.account.filter(|_| no_match.is_none()) {
+            Some(account) => vec![account],
+            None => names.iter().filter_map(|name| self.account_of_last_bind(name)).collect(),
+        };
+        let failed_lookup = match subject.search {
+            NameSearch::Failed(problem) if accounts.is_empty() => Some(problem),
+            NameSearch::Failed(_) | NameSearch::Complete | NameSearch::Impossible => None,
+        };
+        Ok(User { names, accounts, failed_lookup, no_match })
+    }
+
+    fn account_of_last_bind(&self, name: &str) -> Option<AccountId> {
+        let gate = &self.shared.gate;
+        gate.cache().hasher().name_keys(name.as_bytes()).all().find_map(|key| match gate.record_key_without_read(key) {
+            RecordKey::Account(account) => Some(account),
+            RecordKey::Name(_) => None,
+        })
     }
 
     async fn await_members(&self, own: FlushShortReply) -> Answers<FlushShortReply> {

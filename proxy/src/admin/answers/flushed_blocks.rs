@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use bindproxy_core::account::AccountId;
+use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::time::ProcessTick;
 use bindproxy_help_desk::api::FlushedBlocks;
 
@@ -29,6 +31,23 @@ impl Api {
     pub(super) fn blocks_before_flush(&self) -> Option<BlocksBefore> {
         let extra_guesses = self.enforced_guess_limit()?;
         Some(BlocksBefore { extra_guesses, blocks: self.blocks(extra_guesses) })
+    }
+
+    /// Returns a message if the user who was just flushed is still blocked, or may be. `failed_lookup` says why the
+    /// user's account is unknown.
+    pub(super) fn still_blocked(&self, accounts: &[AccountId], failed_lookup: Option<&str>) -> Option<String> {
+        let extra_guesses = self.enforced_guess_limit()?;
+        if let Some(problem) = failed_lookup {
+            return (!self.blocks(extra_guesses).is_empty()).then(|| {
+                format!(
+                    "This user may still be blocked, because the account could not be looked up: {problem}. Repeat the \
+                     flush when the directory answers."
+                )
+            });
+        }
+        let mut records = accounts.iter().map(|account| self.shared.gate.cache().record(RecordKey::Account(*account)));
+        let block = records.find_map(|record| self.block_in(&record, extra_guesses))?;
+        Some(format!("This user still cannot log in {}. Repeat the flush.", block.place()))
     }
 
     pub(super) async fn blocks_after_flush(

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use bindproxy_core::account::people::{bind_names, login_of};
+use bindproxy_core::account::{AccountId, read};
 use bindproxy_core::store::NameQuery;
 use bindproxy_help_desk::api::{Person, Unresolved};
 
@@ -23,6 +24,8 @@ pub(super) struct Subject {
     pub(super) names: Vec<String>,
     /// `None` if no directory knows the account's user.
     pub(super) person: Option<Person>,
+    /// `None` unless a directory has just returned the account's entry.
+    pub(super) account: Option<AccountId>,
     pub(super) fit: Fit,
     pub(super) search: NameSearch,
 }
@@ -97,7 +100,7 @@ impl Api {
         if let Some(found) = exact.ok().filter(|found| !found.people.is_empty()) {
             return self.single_match(found, who, Fit::Exact);
         }
-        let named = |names, fit| Ok(Subject { names, person: None, fit, search: search.clone() });
+        let named = |names, fit| Ok(Subject { names, person: None, account: None, fit, search: search.clone() });
         let literal = self.literal_names(who);
         let is_cached = literal.iter().any(|name| self.is_cached(name));
         // A DN or an address must match exactly. `alice@corp.example` is part of `malice@corp.example`, but that is
@@ -120,7 +123,8 @@ impl Api {
                 // although Alice exists.
                 Err(problem) if failed.is_empty() => {
                     let fit = Fit::Literal { similar: Vec::new() };
-                    return Ok(Subject { names: literal, person: None, fit, search: NameSearch::Failed(problem) });
+                    let search = NameSearch::Failed(problem);
+                    return Ok(Subject { names: literal, person: None, account: None, fit, search });
                 }
                 Ok(_) | Err(_) => {}
             }
@@ -159,7 +163,7 @@ impl Api {
         let people = each_once(names.iter().map(|name| self.user_of_failed(name)));
         let [person] = &people[..] else { return Err(several(people, false)) };
         let fit = if folded(&person.login) == part { Fit::Exact } else { Fit::Partial };
-        Ok(Subject { names, person: Some(person.clone()), fit, search: NameSearch::Impossible })
+        Ok(Subject { names, person: Some(person.clone()), account: None, fit, search: NameSearch::Impossible })
     }
 
     /// Returns the pasted name as a bind name, with its other spellings if clients have sent them.
@@ -169,7 +173,7 @@ impl Api {
     }
 
     fn single_match(&self, found: Matches, who: &Pasted, fit: Fit) -> Result<Subject, Unresolved> {
-        let Matches { mut people, directory, truncated, cut_by } = found;
+        let Matches { mut people, directory, now, truncated, cut_by } = found;
         // A login wins over a full name. People may be able to edit their own full name, and somebody who sets it to
         // `alice` must not make Alice's login ambiguous.
         let has_login = |person: &Person| folded(&person.login) == folded(&who.name);
@@ -191,7 +195,8 @@ impl Api {
             Some(limit) if !has_login(person) => NameSearch::Failed(limit.to_string()),
             Some(_) | None => NameSearch::Complete,
         };
-        Ok(Subject { names: self.distinct_by_name_key(names), person: Some(person.clone()), fit, search })
+        let account = read::state(entry, &directory, now).ok().map(|state| state.account);
+        Ok(Subject { names: self.distinct_by_name_key(names), person: Some(person.clone()), account, fit, search })
     }
 
     fn is_cached(&self, name: &str) -> bool {

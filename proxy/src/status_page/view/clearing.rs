@@ -45,6 +45,7 @@ pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration
     let title = match outcome {
         Outcome::Cleared { unsaved, .. } if !unsaved.is_empty() => "Cleared but not saved",
         Outcome::Cleared { .. } => "Cleared",
+        Outcome::StillBlocked(_) => "Not completed",
         Outcome::NoMatch => "Nothing to clear",
         Outcome::Repeated => "Already sent",
     };
@@ -68,6 +69,7 @@ pub(super) fn result(Receipt { at, outcome }: &Receipt, who: &str, now: Duration
                     }
                     @for sentence in ended_blocks { p { (sentence) } }
                 }
+                Outcome::StillBlocked(sentence) => p.error role="alert" { (sentence) },
                 Outcome::NoMatch => p { "Clearing failures needs the exact name of one user." },
                 Outcome::Repeated => p { "This form was sent before, so nothing was cleared again." },
             }

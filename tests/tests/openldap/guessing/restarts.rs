@@ -1,9 +1,14 @@
 //! An account's guess count and its blocked sources survive a restart with a state file, and a rotation of the hashing
 //! key.
 
-use bindproxy_tests::guessing::{ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start};
+use std::process::Command;
+
+use bindproxy_tests::guessing::{
+    ATTACKER, GUESSES, RIGHT, Site, USER, assert_blocked, guess, login_from, start, try_twice,
+};
 use bindproxy_tests::lab::credentials::new_hash_key;
-use bindproxy_tests::proxy::{Configuration, Proxy};
+use bindproxy_tests::process;
+use bindproxy_tests::proxy::{Configuration, Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::wait::PATIENCE;
@@ -68,4 +73,37 @@ fn a_rotation_of_the_hashing_key_gives_no_new_guesses() {
     for dn in [&counted, &blocked, &idle] {
         only_the_user_logs_in(dn);
     }
+}
+
+#[test]
+fn a_flush_after_a_completed_key_rotation_ends_an_earlier_block_or_fails() {
+    let mut site = Site::start(&Settings::default());
+    let files = Scratch::new("keys");
+    let [old, new] = ["old", "new"].map(|name| files.write(name, new_hash_key()).display().to_string());
+    let with_keys = |keys: String| site.soft_lockout("").section("cache", &keys);
+    let proxy = start(&with_keys(format!("keyFile: {old}")));
+    let front = proxy.endpoint();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|user| site.add_known_account(user, &front));
+    for dn in [&alice, &bob, &carol] {
+        guess(&front, dn, 0..40);
+    }
+    proxy.reconfigure(&with_keys(format!("keyFile: {new}, previousKeyFile: {old}")));
+    proxy.reconfigure(&with_keys(format!("keyFile: {new}")));
+    let flush = |name: &str| {
+        let (status, output) =
+            process::outcome(Command::new(binary()).args(["flush", name, "--admin", &proxy.admin_url()]));
+        (status.code(), output)
+    };
+
+    let (code, output) = flush("alice");
+    assert!(code == Some(0) && output.contains("Ended the block"), "{output}");
+    assert_eq!(try_twice(ATTACKER, &front, &alice, RIGHT), 0);
+    assert_blocked(&site.slapd, ATTACKER, &front, &bob);
+
+    // Without the directory, the proxy knows the account only if it has seen a bind since the rotation.
+    site.slapd.stop();
+    let (code, output) = flush(&bob);
+    assert!(code == Some(0) && output.contains("Ended the block"), "{output}");
+    let (code, output) = flush(&carol);
+    assert!(code == Some(1) && output.contains("This user may still be blocked"), "{output}");
 }
