@@ -6,15 +6,19 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 use futures_util::StreamExt as _;
+use futures_util::future::Either;
 use futures_util::stream::FuturesUnordered;
 
-use super::check::probe;
+use super::check::probe::{Finding, Prober};
 use super::targets::Targets;
 use crate::directory_server::connection::connect::Dialer;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// The least time between two probes if a client waits for one.
 const REQUESTED_PROBE_INTERVAL: Duration = Duration::from_millis(100);
+/// The time between two probes at a closed port. They cost the server nothing, and a client that connects just after
+/// the server has restarted would otherwise find the proxy's port still closed.
+const CLOSED_PORT_INTERVAL: Duration = Duration::from_millis(50);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Watches the servers that `current` returns until the task is aborted. `sweep` makes the workers check their
@@ -26,11 +30,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// connection instead of that configuration mistake.
 pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep: impl Fn()) {
     let reachability = &dialer.reachability;
-    // The probes overlap, so that a server that drops packets is noticed as soon as it is back.
+    let prober = &Prober::new(&dialer);
     let mut probes = FuturesUnordered::new();
     let mut last_probe: Option<ProcessTick> = None;
     let mut has_probe_failed = false;
-    let mut has_patient_probe = false;
+    let mut repeat_at = ProcessTick(0);
     let mut is_requested = false;
     loop {
         let targets = current();
@@ -53,23 +57,31 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             }
             is_requested = false;
             last_probe = Some(now);
-            // One probe at a time waits as long as a client would, so that even a slow server reopens the proxy's port.
-            let is_patient = !std::mem::replace(&mut has_patient_probe, true);
-            let limit =
-                if is_patient { targets.connection_wait() } else { targets.policy.connect_timeout_seconds.duration() };
-            let dialer = &dialer;
-            probes.push(async move { (probe::reaches_any(dialer, &targets, limit).await, is_patient) });
-        }
-        let pause = if until_probe.is_zero() { POLL_INTERVAL } else { until_probe.min(POLL_INTERVAL) };
-        tokio::select! {
-            biased;
-            Some((is_reached, is_patient)) = probes.next() => {
-                has_patient_probe &= !is_patient;
-                has_probe_failed = !is_reached;
-                if is_reached {
-                    reachability.note_success();
+            repeat_at = now.after(CLOSED_PORT_INTERVAL);
+            probes.push(Either::Left(async move { prober.probe_all(&targets).await }));
+        } else if now >= repeat_at {
+            repeat_at = now.after(CLOSED_PORT_INTERVAL);
+            for (target, address) in prober.take_closed_ports() {
+                if are_all_failing && targets.is_current(&target) {
+                    let targets = targets.clone();
+                    probes.push(Either::Right(async move { prober.repeat(&target, &address, &targets).await }));
                 }
             }
+        }
+        let mut pause = if until_probe.is_zero() { POLL_INTERVAL } else { until_probe.min(POLL_INTERVAL) };
+        if prober.has_closed_ports() {
+            pause = pause.min(now.until(repeat_at));
+        }
+        tokio::select! {
+            biased;
+            Some(finding) = probes.next() => match finding {
+                Finding::Reached => {
+                    has_probe_failed = false;
+                    reachability.note_success();
+                }
+                Finding::Unreached => has_probe_failed = true,
+                Finding::Unknown => {}
+            },
             () = reachability.until_probe_is_requested() => is_requested = true,
             () = tokio::time::sleep(pause) => {}
         }

@@ -73,6 +73,12 @@ impl ConnectError {
         matches!(self, Self::Refused { .. } | Self::Timeout(_))
     }
 
+    /// Returns true if the host has responded, and nothing listens on the port or the unix socket.
+    pub fn is_port_closed(&self) -> bool {
+        matches!(self, Self::Refused { cause, .. }
+            if matches!(cause.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound))
+    }
+
     /// Returns the label for the metric of failed connections.
     pub fn kind(&self) -> ConnectFailure {
         match self {
@@ -185,14 +191,37 @@ impl Dialer {
         deadline: ProcessTick,
         limit: Duration,
     ) -> Result<UpstreamConnection, ConnectError> {
-        let left = || self.clock.now().until(deadline);
-        let only = address.socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
-        let opening = self.open(only.as_ref().unwrap_or(&target.endpoint), None, left());
-        let transport = self.recheck_unless_opened(&target.endpoint, opening).await;
-        let transport = transport.map_err(|error| match error {
+        let opened = self.open_at(target, &address, self.clock.now().until(deadline)).await;
+        let transport = opened.map_err(|error| match error {
             ConnectError::Timeout(_) => ConnectError::Timeout(limit),
             other => other,
         })?;
+        self.establish(transport, target, address, handshake, deadline, limit).await
+    }
+
+    /// Opens a stream to one address of `target`, and sends nothing on it.
+    pub async fn open_at(
+        &self,
+        target: &Target,
+        address: &Address,
+        limit: Duration,
+    ) -> Result<Transport, ConnectError> {
+        let only = address.socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
+        let opening = self.open(only.as_ref().unwrap_or(&target.endpoint), None, limit);
+        self.recheck_unless_opened(&target.endpoint, opening).await
+    }
+
+    /// Makes a connection of the stream from [`Self::open_at`], with TLS if `target` uses it.
+    pub async fn establish(
+        &self,
+        transport: Transport,
+        target: &Arc<Target>,
+        address: Arc<Address>,
+        handshake: Handshake,
+        deadline: ProcessTick,
+        limit: Duration,
+    ) -> Result<UpstreamConnection, ConnectError> {
+        let left = || self.clock.now().until(deadline);
         if let Transport::Tcp(stream) = &transport {
             // The TCP_USER_TIMEOUT option is not set in `prepare`, because it also ends connections to a server that
             // stops reading for that long. A directory never does that, but other servers may. Setting it cannot fail

@@ -185,8 +185,18 @@ async fn read_root_at(
     limit: Duration,
 ) -> Result<(UpstreamConnection, Option<Entry>), CheckError> {
     let deadline = dialer.clock.now().after(limit);
-    let mut connection = dialer.connect_at(target, address, Handshake::Full, deadline, limit).await?;
-    let root = query_root(&mut connection, mark, limit).await.inspect_err(|_| dialer.recheck(target))?;
+    let connection = dialer.connect_at(target, address, Handshake::Full, deadline, limit).await?;
+    read_root_on(dialer, connection, mark, first_use, limit).await
+}
+
+async fn read_root_on(
+    dialer: &Dialer,
+    mut connection: UpstreamConnection,
+    mark: &CheckMark,
+    first_use: FirstUse,
+    limit: Duration,
+) -> Result<(UpstreamConnection, Option<Entry>), CheckError> {
+    let root = query_root(&mut connection, mark, limit).await.inspect_err(|_| dialer.recheck(&connection.target))?;
     let mut connection = replace_if_spent(dialer, connection, limit).await?;
     if implicit_login::end(&mut connection, first_use, limit).await? == Ending::Done && first_use == FirstUse::Check {
         // The test has ended the login that the proxy's certificate provided. The checks of the other servers still
