@@ -140,8 +140,10 @@ pub struct UpstreamPolicy {
     /// proxy fails over from an unresponsive primary server.
     #[schemars(range(min = 1, max = HOUR))]
     pub connect_timeout_seconds: Seconds,
-    /// How long the proxy waits for the response to a bind or an extended operation, and for a slow server to accept a
-    /// connection, in seconds.
+    /// How long the proxy waits for the response to an extended operation, and for one attempt to connect to a slow
+    /// server, in seconds. A bind that takes longer counts against its server, and its client is disconnected if that
+    /// server is down or suspect while another can serve. Otherwise, a bind may take two minutes, or this time if it is
+    /// longer.
     #[schemars(range(min = 1, max = HOUR))]
     pub request_timeout_seconds: Seconds,
     /// The maximum number of connections to one server, including idle connections. Each logged-in client needs its own
@@ -189,6 +191,11 @@ impl Default for UpstreamPolicy {
 }
 
 impl UpstreamPolicy {
+    /// Returns the longest time that a client waits for the response to a bind.
+    pub fn bind_limit(&self) -> std::time::Duration {
+        self.request_timeout_seconds.duration().max(std::time::Duration::from_secs(120))
+    }
+
     /// Returns how many connections to one upstream clients may keep for longer than a bind takes.
     pub fn connections_to_keep(&self) -> u32 {
         self.max_connections.saturating_sub(self.reserved())

@@ -128,7 +128,7 @@ pub fn start(
         ClusterHandle::new(node, settings.coordination, tls, report, process.metrics.cluster().clone());
     process.cache.set_origin(Origin::new(node.0));
     tracing::info!(cluster = %settings.name, node = %name, %address, "joining the cluster");
-    let request_timeout = loaded.config.upstream_policy.request_timeout_seconds.duration();
+    let bind_limit = loaded.config.upstream_policy.bind_limit();
     let start = Start {
         handle: handle.clone(),
         node: NodeSettings {
@@ -137,7 +137,7 @@ pub fn start(
             name,
             port: address.port(),
             keys: key_ids(&process.cache),
-            lease_life: request_timeout + LEASE_GRACE,
+            lease_life: bind_limit + LEASE_GRACE,
         },
         state_files,
         listener,

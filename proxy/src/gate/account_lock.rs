@@ -4,6 +4,7 @@
 //! the account. The account's coordinating member grants the lock. While members are missing, the members also take
 //! turns in time slices.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use bindproxy_help_desk::api::ClusterReport;
 use bindproxy_status::MemberState;
 
 use super::Gate;
-use super::attempt::Attempt;
+use super::attempt::{Attempt, unless};
 use super::lease::NoLease;
 use crate::cluster::peers::Peers as _;
 
@@ -26,25 +27,25 @@ pub struct AccountGuard {
 }
 
 impl Gate {
-    /// Performs [`Step::Lock`](bindproxy_core::decision::step::Step::Lock).
+    /// Performs [`Step::Lock`](bindproxy_core::decision::step::Step::Lock), until `stop` completes.
     pub async fn lock_account(
         self: &Arc<Self>,
         lock: AccountLock,
         source: Source,
-        limit: Duration,
+        stop: impl Future<Output = ()>,
     ) -> Result<AccountGuard, FlowError> {
-        let now = self.clock.now();
-        let deadline = now.after(limit);
+        let mut stop = pin!(stop);
         // Each client address queues only one bind for the lock, so that Alice does not wait behind a thousand binds of
         // an attacker.
         let _place = match lock {
-            AccountLock::Budget(account) => Some(
-                self.login_slots.place_in_queue(account, source.tag(), now, limit).await.ok_or(FlowError::TimedOut)?,
-            ),
+            AccountLock::Budget(account) => {
+                let place = self.login_slots.place_in_queue(account, source.tag(), self.clock.now());
+                Some(unless(&mut stop, place).await.flatten().ok_or(FlowError::TimedOut)?)
+            }
             AccountLock::Password(..) => None,
         };
-        let ((name, password), left) = (lock.login(), self.clock.now().until(deadline));
-        let lease = self.acquire_lease(&name, &password, left).await.map_err(|no_lease| match no_lease {
+        let (name, password) = lock.login();
+        let lease = self.acquire_lease(&name, &password, stop).await.map_err(|no_lease| match no_lease {
             NoLease::Failed(error) => error,
             NoLease::Refused(_) => FlowError::TimedOut,
         })?;

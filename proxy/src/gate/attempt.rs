@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
-use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer};
+use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer, LeaseResult};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
 use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
@@ -14,6 +14,9 @@ use tokio::sync::oneshot;
 use super::Gate;
 use crate::cluster::handle::Report;
 use crate::cluster::waiter::Waiter;
+
+/// The longest `requestTimeoutSeconds`. The caller's own time limit ends the wait.
+const MAX_WAIT_FOR_COORDINATOR: Duration = Duration::from_secs(3_600);
 
 /// Receives the directory's answer to an identical bind. If that bind ended without an answer, it receives the right to
 /// send this bind instead (the lease).
@@ -124,13 +127,21 @@ impl Attempt {
         (step, provisional)
     }
 
-    /// Performs [`Step::AskCoordinator`], for up to `limit`.
-    pub async fn ask_coordinator(&mut self, limit: Duration) -> StepResult {
+    /// Performs [`Step::AskCoordinator`], until `stop` completes.
+    pub async fn ask_coordinator(&mut self, stop: impl Future<Output = ()>) -> StepResult {
+        let answered = unless(stop, self.await_coordinator()).await;
+        answered.unwrap_or_else(|| {
+            self.gate.metrics.cluster().lease(LeaseResult::Waited);
+            StepResult::CoordinatorAnswered(CoordinatorAnswer::TimedOut)
+        })
+    }
+
+    async fn await_coordinator(&mut self) -> StepResult {
         let Self { gate, flow, step_began: _, report } = self;
         let (clock, Some(cluster)) = (gate.clock, gate.cluster()) else {
             return StepResult::CoordinatorAnswered(CoordinatorAnswer::Go);
         };
-        let mut rules = AskCoordinator::new(cluster.is_strict(), clock.now(), limit);
+        let mut rules = AskCoordinator::new(cluster.is_strict(), clock.now(), MAX_WAIT_FOR_COORDINATOR);
         let mut question = cluster.ask(flow.credential());
         let mut next = AskCoordinatorStep::Await;
         loop {
@@ -163,6 +174,13 @@ impl Attempt {
         }
     }
 
+    /// Lets the next identical bind go to the directory, although this one has no answer yet.
+    pub fn release_waiters(&mut self) {
+        let mut out = Output::default();
+        self.flow.release_waiters(&self.gate.cache, self.gate.time.now(), &mut out);
+        self.pass_on(out);
+    }
+
     fn pass_on(&mut self, Output { outcome, effects, released, conclusion }: Output<Waiter>) {
         if let Some(outcome) = outcome {
             self.gate.count_outcome(self.flow.credential().name, &outcome);
@@ -187,9 +205,18 @@ impl Drop for Attempt {
     }
 }
 
-/// Performs [`Step::AwaitIdentical`], for up to `limit`.
-pub async fn await_equal(mut ticket: Ticket, limit: Duration) -> StepResult {
-    if let Ok(released) = tokio::time::timeout(limit, &mut ticket).await {
+/// Waits for `work`, unless `stop` completes first.
+pub(super) async fn unless<T>(stop: impl Future<Output = ()>, work: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        done = work => Some(done),
+        () = stop => None,
+    }
+}
+
+/// Performs [`Step::AwaitIdentical`], until `stop` completes.
+pub async fn await_equal(mut ticket: Ticket, stop: impl Future<Output = ()>) -> StepResult {
+    if let Some(released) = unless(stop, &mut ticket).await {
         return StepResult::Released(released.ok());
     }
     // The right to send this bind (the lease) may arrive at this very moment. If it were dropped with the channel, the

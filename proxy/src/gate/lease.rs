@@ -2,11 +2,12 @@
 //! account, or taking the per-account lock. These go through the same decision flow as the binds of clients, so that
 //! only one member makes them at a time. The metrics leave them out.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bindproxy_core::decision::step::{FlowError, Protection, Request, Step};
 use bindproxy_core::store::{LdapVersion, Source, Verdict};
+use futures_util::future::maybe_done;
 
 use super::Gate;
 use super::attempt::{Attempt, Lookup, Presented, await_equal};
@@ -24,12 +25,13 @@ impl Gate {
         Presented { gate: self, request, now: self.clock.now(), sprays: None }
     }
 
-    /// Returns the attempt at [`Step::Send`], as soon as no member has an identical attempt in flight.
+    /// Returns the attempt at [`Step::Send`], as soon as no member has an identical attempt in flight. Gives up
+    /// when `stop` completes.
     pub(super) async fn acquire_lease(
         self: &Arc<Self>,
         name: &[u8],
         password: &[u8],
-        limit: Duration,
+        stop: impl Future<Output = ()>,
     ) -> Result<Attempt, NoLease> {
         let credential = self.cache.hasher().credential(LdapVersion::V3, name, password);
         let begun = self.present(name, password).begin(&credential, Source::local(), Protection::default());
@@ -37,10 +39,12 @@ impl Gate {
             Lookup::Remembered(verdict) | Lookup::Blocked(verdict) => return Err(NoLease::Refused(verdict)),
             Lookup::Open(attempt, step) => (attempt, step),
         };
+        // A wait may succeed at the very moment at which it is stopped, so the next wait may poll `stop` again.
+        let mut stop = pin!(maybe_done(stop));
         loop {
             let happened = match step {
-                Step::AwaitIdentical(ticket) => await_equal(ticket, limit).await,
-                Step::AskCoordinator => attempt.ask_coordinator(limit).await,
+                Step::AwaitIdentical(ticket) => await_equal(ticket, &mut stop).await,
+                Step::AskCoordinator => attempt.ask_coordinator(&mut stop).await,
                 Step::Send { unprotected: _ } => return Ok(attempt),
                 Step::Refuse { verdict, .. } => return Err(NoLease::Refused(verdict)),
                 Step::Fail(error) => return Err(NoLease::Failed(error)),

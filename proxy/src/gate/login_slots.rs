@@ -84,12 +84,11 @@ impl LoginSlots {
         account: RecordKey,
         source: SourceTag,
         now: ProcessTick,
-        limit: Duration,
     ) -> Option<SlotGuard> {
         let alone = Slots { account, count: 1, is_for_good_password: false };
         match self.request_by((account, Some(source)), alone, now).0 {
             SlotRequest::Granted(place) => Some(place),
-            SlotRequest::Queued(queued) => await_slot(queued, limit).await,
+            SlotRequest::Queued(queued) => queued.await.ok(),
         }
     }
 

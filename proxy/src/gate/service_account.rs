@@ -23,7 +23,7 @@ impl Coordinator for ServiceAccountCoordinator {
             if let Some(cluster) = gate.cluster() {
                 cluster.joined().await;
             }
-            match gate.acquire_lease(name.as_bytes(), attempt, limit).await {
+            match gate.acquire_lease(name.as_bytes(), attempt, tokio::time::sleep(limit)).await {
                 Ok(lease) => Ok(report(Arc::clone(gate), lease, name.to_owned(), Zeroizing::new(attempt.to_vec()))),
                 Err(NoLease::Refused(verdict)) => Err(Refused::Before(verdict.code())),
                 Err(NoLease::Failed(_)) => Err(Refused::Busy),

@@ -4,8 +4,9 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use futures_util::FutureExt as _;
 use rustix::net::RecvFlags;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 
 use super::proxy_protocol::Ends;
@@ -87,6 +88,16 @@ impl Transport {
             Err(rustix::io::Errno::AGAIN) => Liveness::Quiet,
             Err(_) => Liveness::Closed,
         }
+    }
+
+    /// Returns true if the peer has closed the connection, even if its last bytes have not been read.
+    pub fn is_hung_up(&self) -> bool {
+        let ready = match (self, self.tcp()) {
+            (_, Some(stream)) => stream.ready(Interest::READABLE).now_or_never(),
+            (Self::Unix(stream), _) => stream.ready(Interest::READABLE).now_or_never(),
+            (_, None) => return self.liveness() == Liveness::Closed,
+        };
+        ready.is_some_and(|ready| ready.map_or(true, |ready| ready.is_read_closed()))
     }
 
     /// Reads into `buffer`. `Ready(Ok(0))` means the end of the stream.

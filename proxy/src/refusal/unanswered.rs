@@ -29,8 +29,7 @@ causes! {
     MayLackEntry: UNAVAILABLE, "the directory server may lack your account; try again",
         "it was rejected by a server that may be empty or incomplete; run `bindproxy status` to see what that server lacks";
     TimedOut: UNAVAILABLE, "the directory did not answer in time",
-        "the directory did not answer within upstreamPolicy.requestTimeoutSeconds; raise that timeout, or see the \
-         directory's log";
+        "the directory did not answer in time; see the directory's log, or raise upstreamPolicy.requestTimeoutSeconds";
     AllInUse: BUSY, "all connections to the directory are in use",
         "all connections to the directory are in use; raise upstreamPolicy.maxConnections";
     HeldByClients: BUSY, "clients hold all connections to the directory; raise upstreamPolicy.maxConnections",

@@ -3,7 +3,6 @@
 //! has a login, an operation or a paged search on it.
 
 use std::task::Context;
-use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
@@ -56,17 +55,15 @@ impl Session {
         self.link.become_anonymous(&self.worker.pool, &self.operations);
     }
 
-    /// Gives the connection back before a bind waits for another bind, and returns the time limit for waiting.
-    /// Otherwise the waiting binds could hold all connections of the pool, and the bind that they wait for would get
-    /// none.
-    pub(super) fn prepare_to_wait(&mut self) -> Duration {
+    /// Gives the connection back before a bind waits for another bind. Otherwise the waiting binds could hold all
+    /// connections of the pool, and the bind that they wait for would get none.
+    pub(super) fn prepare_to_wait(&mut self) {
         self.link.declare_server_state(&self.operations);
         // Keep a connection with an unfinished paged search. The pool would close it instead of reusing it, and the
         // client may ask for the next page after its bind.
         if !self.link.attached().is_some_and(Attachment::has_server_side_state) {
             self.become_anonymous();
         }
-        self.worker.with_settings(|settings| settings.request_timeout)
     }
 
     /// Returns whether a session that is about to sleep should first give its connection back, or share it.

@@ -25,5 +25,6 @@ mod postgresql;
 mod python;
 mod reconnects;
 mod second_proxy;
+mod slow_directory;
 mod sssd;
 mod sssd_outages;

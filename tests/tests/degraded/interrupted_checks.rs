@@ -49,9 +49,14 @@ fn a_stalled_server_is_preferred_to_an_empty_one_of_any_priority() {
 
         stall.begin();
         proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "complete")], 1.0);
-        assert_eq!(try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), None);
-        stall.release();
-        assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT), SUCCESS);
+        let result = thread::scope(|scope| {
+            let waiting = scope.spawn(|| try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT));
+            // Longer than the request timeout.
+            sleep(Duration::from_secs(5));
+            stall.release();
+            waiting.join().unwrap()
+        });
+        assert_eq!(result, Some(SUCCESS));
     }
 }
 

@@ -66,7 +66,12 @@ fn binds_that_time_out_do_not_close_the_port() {
         let policy = |seconds| format!("connectTimeoutSeconds: 60, requestTimeoutSeconds: {seconds}, {checks}");
         let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", &policy(1)));
         let _hold = directory.hold(Match::bind().named(BOB));
-        send_unanswered_binds(&proxy);
+        let mut waiting = [(); 24].map(|()| proxy.endpoint().connect());
+        for (number, client) in waiting.iter_mut().enumerate() {
+            client.send(&request::message(1, &request::bind(BOB, format!("guess {number}"))));
+        }
+        // Long enough for each bind to time out three times.
+        thread::sleep(Duration::from_secs(4));
         proxy.reconfigure(&in_front_of(&directory, &policy(60)));
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{checks}");
         assert_never_closed(&proxy);

@@ -9,10 +9,7 @@ use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::request::{self, Scope};
 use bindproxy_tests::stale_device::{hammer_expecting, login};
 
-use crate::fixture::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, login_at_open_port,
-    received,
-};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, fixture, login_at_open_port, received, two};
 
 const CLIENTS: usize = 16;
 const LOOKUPS: &str = "bindproxy_cache_lookups_total";
@@ -64,18 +61,17 @@ fn a_lost_first_bind_does_not_forward_all_identical_waiting_binds_at_once() {
 
 #[test]
 fn a_timeout_of_the_first_bind_does_not_forward_all_identical_waiting_binds_at_once() {
-    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", HASTY));
-    directory.script(|script| {
+    let (primary, standby, proxy) = two(HASTY);
+    primary.script(|script| {
         script.times(1, Match::bind(), Behaviour::Silence { evaluated: false });
     });
     thread::scope(|scope| {
         let first = scope.spawn(|| login_at_open_port(&proxy, ALICE, "stale"));
-        received(&directory, ALICE, 1);
-        proxy.reconfigure(&in_front_of(&directory, PATIENT));
-        assert_eq!(together(&directory, &proxy, "stale"), [49; CLIENTS]);
+        received(&primary, ALICE, 1);
+        assert_eq!(together(&standby, &proxy, "stale"), [49; CLIENTS]);
         assert_eq!(first.join().expect("the first client"), None);
     });
-    assert_eq!(directory.binds(ALICE), 2);
+    assert_eq!([primary.binds(ALICE), standby.binds(ALICE)], [1, 1]);
     assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0);
 }
 

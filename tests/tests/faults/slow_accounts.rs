@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use bindproxy::codec::op;
 use bindproxy_directory::{Behaviour, Match, RunningDirectory};
+use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE, Stopwatch};
 
 use crate::fixture::{
-    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, directory, in_front_of, login_at_open_port,
+    ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, HASTY, PATIENT, assert_closed_silently, directory, in_front_of,
 };
 
 /// The directory is silent before the proxy starts, because the proxy inspects the directory immediately and caches the
@@ -49,7 +50,11 @@ fn with_soft_lockout_no_unknown_password_is_forwarded_while_the_account_state_ca
     let configuration = in_front_of(&directory, HASTY).section("directory", "");
     let proxy = configuration.section("softLockout", "").section("lockoutPolicy", policy).start();
     for password in ["guess 1", "guess 2"] {
-        assert_eq!(login_at_open_port(&proxy, ALICE, password), None);
+        // The bind stops waiting after the request timeout, because its client has hung up.
+        let mut client = proxy.endpoint().connect();
+        client.send(&request::message(1, &request::bind(ALICE, password)));
+        client.half_close();
+        assert_closed_silently(&mut client);
     }
     assert_eq!(directory.binds(ALICE), 0);
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use bindproxy_directory::{Behaviour, Match, Script};
-use bindproxy_tests::ldap::Security;
+use bindproxy_directory::{Behaviour, Match};
+use bindproxy_tests::proxy::Proxy;
 use bindproxy_tests::stale_device::login;
 
 use crate::fixture::{
-    ALICE, ALICE_PASSWORD, HASTY, PATIENT, fixture, fixture_with, in_front_of, login_at_open_port, received, two,
+    ALICE, ALICE_PASSWORD, HASTY, PATIENT, directory, endpoint, fixture, in_front_of, login_at_open_port, received, two,
 };
 
 fn ways_to_leave_a_bind_unanswered() -> Vec<Behaviour> {
@@ -33,16 +33,14 @@ fn policy_for(behaviour: &Behaviour) -> &'static str {
 #[test]
 fn a_bind_that_was_sent_to_one_directory_server_is_not_repeated_at_another() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
-        let (first, second, proxy) = two(policy_for(&behaviour));
-        first.script(|script| {
-            script.when(Match::bind().named(ALICE), behaviour.clone());
-        });
         for password in ["wrong", ALICE_PASSWORD] {
-            let before = first.binds(ALICE);
+            let (first, second, proxy) = two(policy_for(&behaviour));
+            first.script(|script| {
+                script.when(Match::bind().named(ALICE), behaviour.clone());
+            });
             assert_eq!(login_at_open_port(&proxy, ALICE, password), None, "{behaviour:?}");
-            received(&first, ALICE, before + 1);
-            assert_eq!(first.binds(ALICE) - before, 1, "{behaviour:?}");
-            assert_eq!(second.binds(ALICE), 0, "{behaviour:?}");
+            received(&first, ALICE, 1);
+            assert_eq!([first.binds(ALICE), second.binds(ALICE)], [1, 0], "{behaviour:?}");
         }
     }
 }
@@ -52,17 +50,14 @@ fn a_bind_that_was_sent_to_one_directory_server_is_not_repeated_at_another() {
 #[test]
 fn an_unanswered_bind_is_not_cached() {
     for behaviour in ways_to_leave_a_bind_unanswered() {
-        let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", policy_for(&behaviour)));
-        directory.script(|script| {
+        let (first, second, proxy) = two(policy_for(&behaviour));
+        first.script(|script| {
             script.times(1, Match::bind().with_password("wrong"), behaviour.clone());
         });
         assert_eq!(login_at_open_port(&proxy, ALICE, "wrong"), None, "{behaviour:?}");
-        received(&directory, ALICE, 1);
-        if policy_for(&behaviour) == HASTY {
-            proxy.reconfigure(&in_front_of(&directory, PATIENT));
-        }
+        received(&first, ALICE, 1);
         assert_eq!(login(&proxy.endpoint(), ALICE, "wrong"), 49, "{behaviour:?}");
-        assert_eq!(directory.binds(ALICE), 2, "{behaviour:?}");
+        assert_eq!(first.binds(ALICE) + second.binds(ALICE), 2, "{behaviour:?}");
         assert_eq!(login(&proxy.endpoint(), ALICE, ALICE_PASSWORD), 0, "{behaviour:?}");
     }
 }
@@ -70,16 +65,16 @@ fn an_unanswered_bind_is_not_cached() {
 /// The client's connection survives the timeout and becomes anonymous. The bind's late answer never reaches the client.
 #[test]
 fn with_when_down_set_to_answer_a_bind_that_times_out_leaves_the_client_connected_and_anonymous() {
-    let (directory, proxy) = fixture_with(|c| c.section("upstreamPolicy", PATIENT).answering_when_down());
-    for front in [proxy.endpoint(), proxy.ldaps(), proxy.unix()] {
-        assert!(matches!(front.security, Security::Clear | Security::Ldaps));
-        let mut client = front.connect();
+    for front in [Proxy::endpoint, Proxy::ldaps, Proxy::unix] {
+        let servers = [directory(), directory()];
+        let proxy = in_front_of(&servers[0], HASTY)
+            .upstream("standby", &endpoint(&servers[1]), "priority: 1")
+            .answering_when_down()
+            .start();
+        let mut client = front(&proxy).connect();
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);
-        directory.script(Script::clear);
-        let hold = directory.hold(Match::bind().with_password("late"));
-        proxy.reconfigure(&in_front_of(&directory, HASTY).answering_when_down());
+        let hold = servers[0].hold(Match::bind().with_password("late"));
         assert_eq!(client.bind(ALICE, "late"), 52);
-        proxy.reconfigure(&in_front_of(&directory, PATIENT).answering_when_down());
         hold.release();
         assert_eq!(client.who_am_i(), "");
         assert_eq!(client.bind(ALICE, ALICE_PASSWORD), 0);

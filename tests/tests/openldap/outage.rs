@@ -1,8 +1,12 @@
 //! A real directory that hangs, and directory certificates that cannot be trusted.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use bindproxy_tests::certificates::Authority;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, PATIENT};
+use bindproxy_tests::request;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::{hammer_expecting, login, try_login};
@@ -22,14 +26,19 @@ fn a_frozen_directory_locks_no_account() {
     slapd.process().freeze();
     proxy.reconfigure(&with(HASTY));
     hammer_expecting(49, &proxy.endpoint(), &dn, "stale");
-    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "right"), None);
-    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "another"), None);
+    let mut waiting = ["right", "another"].map(|password| {
+        let mut client = proxy.endpoint().connect();
+        client.send(&request::message(1, &request::bind(&dn, password)));
+        client
+    });
+    // Longer than the request timeout.
+    sleep(Duration::from_secs(3));
     proxy.reconfigure(&with(PATIENT));
     slapd.process().thaw();
+    assert_eq!(waiting.each_mut().map(|client| client.frame().code()), [0, 49]);
     wait::until_true("the directory to be used again", PATIENCE, || {
         try_login(&proxy.endpoint(), &dn, "right") == Some(0)
     });
-    // slapd now evaluates the binds that were sent while it was frozen, once each.
     let written = |password: &str| login(&proxy.endpoint(), &dn, password);
     assert_eq!(written("stale"), 49);
     assert!(slapd.failures(&dn) <= 1, "{} failures", slapd.failures(&dn));

@@ -66,7 +66,7 @@ pub enum CoordinatorAnswer {
     Verdict(Arc<Verdict>),
     /// Reject the bind, because `Strict` does not allow it without a coordinator.
     Busy,
-    /// Reject the bind, because an identical attempt exceeded the request timeout.
+    /// Reject the bind, because an identical attempt has outlasted the time limit.
     TimedOut,
 }
 

@@ -130,7 +130,7 @@ pub enum Step<Ticket> {
         /// delay the bind.
         is_needed: bool,
     },
-    /// Send the bind, once, and report [`StepResult::Answered`].
+    /// Send the bind, once, and report [`StepResult::Answered`] or [`StepResult::GaveUp`].
     Send {
         /// The reason why soft lockout cannot guarantee that a failure of this bind will not lock the account.
         unprotected: Option<UnprotectedAttempt>,
@@ -158,6 +158,8 @@ pub enum StepResult {
     /// `None` if there is no connection to a directory.
     Read(Option<Read>),
     Answered(Outcome),
+    /// The driver has closed the connection of a bind that got no answer. The directory may still count that bind.
+    GaveUp,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -56,6 +56,12 @@ impl Lease {
         self.sent_at = now;
     }
 
+    /// Splits off a lease that stands only for the waiting binds. This lease can then still record the directory's
+    /// answer, but no bind waits for it.
+    pub(crate) fn split_off_waiters(&mut self) -> Self {
+        Self { flight: self.flight.take(), ..*self }
+    }
+
     pub fn name(&self) -> NameKey {
         self.credential.name
     }

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{ExchangeError, PolicyControl, UpstreamConnection};
-use crate::codec::bind::Bind;
-use crate::codec::frame::Peek;
+use super::{ExchangeError, UpstreamConnection};
 use crate::directory_server::target::Target;
 use crate::directory_server::target::addresses::Address;
 use crate::directory_server::target::route::{Route, Standing};
@@ -69,19 +67,6 @@ impl ExclusiveConnection {
         if !self.connection.is_anonymous() {
             self.connection.slot = self.connection.slot.take().and_then(|slot| slot.pass_to(SlotKind::Login));
         }
-    }
-
-    /// Sends a bind and waits for its answer.
-    ///
-    /// # Errors
-    /// After an error, the directory may still have counted the bind, and the connection cannot be used any more.
-    pub async fn bind(
-        &mut self,
-        bind: &Bind,
-        policy: PolicyControl,
-        limit: Duration,
-    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
-        self.connection.bind_with(bind, policy, limit).await
     }
 
     pub fn has_carried_bind(&self) -> bool {

@@ -80,6 +80,22 @@ pub enum ExchangeError {
     Garbage(#[from] FrameError),
 }
 
+/// A request that has been written, and whose answer has not been read.
+struct PendingRequest {
+    /// Set if the response time is measured.
+    sent_at: Option<ProcessTick>,
+    /// True if unrelated messages have arrived since.
+    has_strays: bool,
+}
+
+/// A bind that has been written, and whose answer has not been read.
+pub struct PendingBind {
+    before: BoundAs,
+    /// The ID that the directory has seen.
+    message_id: u32,
+    request: PendingRequest,
+}
+
 /// A connection to one upstream. It stays on the worker whose event loop its socket is registered with.
 pub struct UpstreamConnection {
     pub(crate) transport: Transport,
@@ -367,38 +383,47 @@ impl UpstreamConnection {
         Ok(answer)
     }
 
-    /// Like [`Self::bind_with`], but the proxy adds no control.
-    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
-        self.bind_with(bind, PolicyControl::AsSent, limit).await
-    }
-
-    /// Sends a bind and returns its answer with the bind's original message ID, even if the directory saw another ID.
-    /// Only this method can make a connection anonymous.
+    /// Sends a bind, and waits for its answer.
     ///
     /// # Errors
     /// After an error, the directory may still have counted the bind, and the connection is never reused.
-    pub async fn bind_with(
-        &mut self,
-        bind: &Bind,
-        policy: PolicyControl,
-        limit: Duration,
-    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+    pub async fn bind(&mut self, bind: &Bind, limit: Duration) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        let exchange = async {
+            let mut pending = self.send_bind(bind, PolicyControl::AsSent).await?;
+            self.bind_answer(&mut pending, bind).await
+        };
+        tokio::time::timeout(limit, exchange).await.unwrap_or(Err(ExchangeError::Timeout(limit)))
+    }
+
+    /// Sends a bind. The connection is not reused unless [`Self::bind_answer`] returns its answer.
+    pub async fn send_bind(&mut self, bind: &Bind, policy: PolicyControl) -> Result<PendingBind, ExchangeError> {
         self.has_carried_bind = true;
         let before = std::mem::replace(&mut self.bound_as, BoundAs::Unknown);
         let message_id = self.message_ids.for_bind(bind.message_id());
+        let request = self.write_request(octets_of(bind, message_id, policy)).await?;
+        Ok(PendingBind { before, message_id, request })
+    }
+
+    /// Returns the answer with the bind's original message ID, even if the directory saw another ID. Only this method
+    /// can make a connection anonymous. If its future is dropped, it can be called again.
+    pub async fn bind_answer(
+        &mut self,
+        pending: &mut PendingBind,
+        bind: &Bind,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        let message_id = pending.message_id;
         // A client may reuse the ID of an abandoned search, and late results of that search do not answer the bind.
         // Samba answers a bind with an unknown critical control by an ExtendedResponse.
         let answers = move |answer: &Peek| {
             answer.message_id == message_id && matches!(answer.op, op::BIND_RESPONSE | op::EXTENDED_RESPONSE)
         };
-        let request = octets_of(bind, message_id, policy);
-        let ((mut message, mut answer), strays) = self.exchange_for(request, limit, answers).await?;
+        let (mut message, mut answer) = self.read_answer(&mut pending.request, answers).await?;
         if message_id != bind.message_id() {
             message_ids::restore(&mut message, &mut answer, bind.message_id());
         }
-        if !strays {
+        if !pending.request.has_strays {
             let code = (answer.op == op::BIND_RESPONSE).then(|| result::code_of(&message, &answer)).flatten();
-            self.bound_as = before.after(bind, code);
+            self.bound_as = pending.before.after(bind, code);
         }
         Ok((message, answer))
     }
@@ -436,42 +461,53 @@ impl UpstreamConnection {
         limit: Duration,
         answers: impl Fn(&Peek) -> bool,
     ) -> Result<((Vec<u8>, Peek), bool), ExchangeError> {
-        let mut strays = false;
-        let sent_at = (!request.is_empty() && !self.address.distance.is_near()).then(|| self.clock.now());
         let exchange = async {
-            self.transport.write_all(&request).await?;
-            self.transport.flush().await?;
-            // Reuse the request's buffer for the response, which saves an allocation. The read zeroes the buffer first,
-            // which overwrites any password in it.
-            if let Cow::Owned(mut buffer) = request
-                && buffer.capacity() == MIN_READ_BYTES
-                && self.unread.is_empty()
-            {
-                buffer.clear();
-                self.unread = buffer;
-            }
-            loop {
-                let (message, peek) = self.next_message().await?;
-                // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
-                if peek.message_id == 0
-                    && extended::response_name(&message, &peek) == Some(oid::NOTICE_OF_DISCONNECTION)
-                {
-                    return Err(ExchangeError::Disconnected);
-                }
-                if answers(&peek) {
-                    self.target.state.count_answer();
-                    self.note_answer();
-                    if let Some(sent_at) = sent_at {
-                        self.address.distance.note_answer(self.last_answer.since(sent_at));
-                    }
-                    return Ok(((message, peek), strays));
-                }
-                self.target.metrics.unexpected.inc();
-                strays = true;
-            }
+            let mut request = self.write_request(request).await?;
+            let answer = self.read_answer(&mut request, answers).await?;
+            Ok((answer, request.has_strays))
         };
         let answered = tokio::time::timeout(limit, exchange).await;
         answered.unwrap_or(Err(ExchangeError::Timeout(limit)))
+    }
+
+    async fn write_request(&mut self, request: Cow<'_, [u8]>) -> io::Result<PendingRequest> {
+        let sent_at = (!request.is_empty() && !self.address.distance.is_near()).then(|| self.clock.now());
+        self.transport.write_all(&request).await?;
+        self.transport.flush().await?;
+        // Reuse the request's buffer for the response, which saves an allocation. The read zeroes the buffer first,
+        // which overwrites any password in it.
+        if let Cow::Owned(mut buffer) = request
+            && buffer.capacity() == MIN_READ_BYTES
+            && self.unread.is_empty()
+        {
+            buffer.clear();
+            self.unread = buffer;
+        }
+        Ok(PendingRequest { sent_at, has_strays: false })
+    }
+
+    async fn read_answer(
+        &mut self,
+        request: &mut PendingRequest,
+        answers: impl Fn(&Peek) -> bool,
+    ) -> Result<(Vec<u8>, Peek), ExchangeError> {
+        loop {
+            let (message, peek) = self.next_message().await?;
+            // slapd answers an abandon between two SASL steps with message ID 0, and keeps the connection open.
+            if peek.message_id == 0 && extended::response_name(&message, &peek) == Some(oid::NOTICE_OF_DISCONNECTION) {
+                return Err(ExchangeError::Disconnected);
+            }
+            if answers(&peek) {
+                self.target.state.count_answer();
+                self.note_answer();
+                if let Some(sent_at) = request.sent_at {
+                    self.address.distance.note_answer(self.last_answer.since(sent_at));
+                }
+                return Ok((message, peek));
+            }
+            self.target.metrics.unexpected.inc();
+            request.has_strays = true;
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use super::candidates::Candidates;
+use super::overdue_binds::OverdueBinds;
 use super::permits::Permits;
 use super::session_slots::SessionSlots;
 use crate::config::UpstreamPolicy;
@@ -13,6 +14,7 @@ use crate::log_throttle::LogThrottle;
 /// The limits on the connections to one server, and the sessions of all workers that wait for them or share them.
 pub struct Capacity {
     pub permits: Arc<Permits>,
+    pub overdue_binds: OverdueBinds,
     /// The limit on connections that sessions keep.
     pub slots: Arc<SessionSlots>,
     /// When sessions keep more connections than this, `sharing.mode: WhenNeeded` makes them share connections.
@@ -30,6 +32,7 @@ impl Capacity {
     pub(super) fn new(policy: &UpstreamPolicy) -> Self {
         Self {
             permits: Permits::new(policy.max_connections),
+            overdue_binds: OverdueBinds::default(),
             slots: SessionSlots::new(policy.connections_to_keep()),
             sharing_threshold: AtomicU32::new(policy.sharing_threshold()),
             candidates: Arc::default(),

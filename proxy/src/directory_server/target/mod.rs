@@ -11,6 +11,7 @@ pub(crate) mod idle_limit;
 mod location;
 pub(crate) mod loop_guard;
 pub mod mark;
+mod overdue_binds;
 pub(crate) mod own_identity;
 pub(crate) mod permits;
 mod probation;

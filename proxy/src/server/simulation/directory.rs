@@ -40,11 +40,19 @@ pub enum Logged {
     },
 }
 
+/// Returns how long a server takes to check a name and a password.
+pub type BackendDelay = fn(server: usize, name: &str, password: &str) -> Duration;
+
 pub struct Directory {
     pub site: watch::Sender<Site>,
     /// True while the servers refuse new connections, and keep the open ones.
     pub is_full: Cell<bool>,
     pub log: RefCell<Vec<(usize, Logged)>>,
+    /// The number of connections that the servers have accepted.
+    pub connections: Cell<usize>,
+    /// The server and the name of each bind that has arrived, whether or not it was answered.
+    pub binds: RefCell<Vec<(usize, String)>>,
+    pub backend_delay: Cell<BackendDelay>,
 }
 
 impl Network for Directory {
@@ -54,6 +62,7 @@ impl Network for Directory {
         if server.condition == Condition::Refusing || self.is_full.get() {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
+        self.connections.update(|count| count + 1);
         let (near, far) = Pipe::pair();
         let mut site = self.site.subscribe();
         let connection = Connection { directory: self, number, login: None };
@@ -105,11 +114,17 @@ impl Connection {
         while let Some((request, peek)) = pipe.message().await {
             let Some(tag) = op::response_to(peek.op) else { continue };
             let credentials = credentials(&request, &peek);
-            if let Some((name, CORRECT)) = credentials {
-                self.log(Logged::Login { name: name.to_owned() });
+            if let Some((name, password)) = credentials {
+                self.directory.binds.borrow_mut().push((self.number, name.to_owned()));
+                if password == CORRECT {
+                    self.log(Logged::Login { name: name.to_owned() });
+                }
             }
-            if !latency.is_zero() {
-                tokio::time::sleep(latency).await;
+            let backend_delay = self.directory.backend_delay.get();
+            let backend = credentials.map(|(name, password)| backend_delay(self.number, name, password));
+            let delay = latency + backend.unwrap_or_default();
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
             let base = search_base(&request, &peek);
             let responding = changes.wait_for(|site| match site.servers[self.number].condition {

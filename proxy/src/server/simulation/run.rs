@@ -1,6 +1,6 @@
 //! A running simulation: the directory servers, the configuration files, and the proxies.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::rc::Rc;
 use std::time::Duration;
@@ -25,8 +25,14 @@ pub struct Run {
 
 /// Starts `site`, and runs `scenario` in virtual time.
 pub fn simulate<T>(site: Site, scenario: impl AsyncFnOnce(&mut Run) -> T) -> T {
-    let directory =
-        Rc::new(Directory { site: watch::Sender::new(site.clone()), is_full: false.into(), log: RefCell::default() });
+    let directory = Rc::new(Directory {
+        site: watch::Sender::new(site.clone()),
+        is_full: false.into(),
+        log: RefCell::default(),
+        connections: 0.into(),
+        binds: RefCell::default(),
+        backend_delay: Cell::new(|_, _, _| Duration::ZERO),
+    });
     simulated::install(&directory);
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build_local(LocalOptions::default());
     runtime.unwrap().block_on(async {

@@ -152,7 +152,9 @@ async fn stall_primary(run: &mut Run) {
     run.apply(Becomes(0, Stalled));
     pass(20).await;
     let responses = join_all(run.members.iter().map(async |it| it.connect().bind("uid=early", CORRECT).await)).await;
-    assert!(responses.iter().all(|it| *it == Response::Disconnected));
+    // With soft lockout, the bind waits for an account read and has not been sent, so it can still go to the standby.
+    let expected = if run.site().has_soft_lockout { Success(1) } else { Response::Disconnected };
+    assert_eq!(responses, vec![expected; run.members.len()]);
     pass(20).await;
 }
 

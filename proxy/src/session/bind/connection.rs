@@ -1,8 +1,10 @@
 //! Finds the connection on which a bind is sent.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use super::BindExchange;
+use super::deadline::within;
 use crate::directory_server::affinity::NameHash;
 use crate::net::stream::Liveness;
 use crate::refusal::Unanswered;
@@ -35,7 +37,9 @@ impl BindExchange<'_> {
                 Box::pin(self.session.link.attach_avoiding(&self.session.worker.pool, &avoided, need)).await;
             }
             if self.session.link.attached().is_none() {
-                self.session.link.attach_for_bind(&self.session.worker, need).await?;
+                let worker = &self.session.worker;
+                let attaching = pin!(self.session.link.attach_for_bind(worker, need));
+                within(|| self.deadline.left(worker), attaching).await.ok_or(Unanswered::TimedOut)??;
             }
         }
         self.session.link.own().ok_or_else(|| CheckoutError::Unavailable.into())

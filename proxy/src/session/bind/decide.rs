@@ -20,6 +20,8 @@ use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
 use super::answer::{Account, Answer};
+use super::forward::{Sent, UnansweredBind};
+use super::read_account::ReadNeed;
 use super::simple::SimpleBind;
 use crate::codec::code;
 use crate::directory_server::affinity::NameHash;
@@ -34,15 +36,15 @@ const FREE_LOCK_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The state of one bind while it runs through the decision flow, including the resources that it holds.
 pub(super) struct FlowDriver<'e, 'a> {
-    exchange: &'e mut BindExchange<'a>,
-    attempt: Attempt,
-    lock: Option<AccountGuard>,
-    slot: Option<SlotGuard>,
+    pub(super) exchange: &'e mut BindExchange<'a>,
+    pub(super) attempt: Attempt,
+    pub(super) lock: Option<AccountGuard>,
+    pub(super) slot: Option<SlotGuard>,
     has_read: bool,
     /// The directory's answer, and when the bind was sent.
     answer: Option<(Answer, ProcessTick)>,
     /// The reason why the last read or bind reached no directory.
-    unanswered: Option<Unanswered>,
+    pub(super) unanswered: Option<Unanswered>,
     /// Set if the directory has refused the password without showing that it has the account.
     provisional: Option<ProvisionalFailure>,
     /// True if the directory's answer says that the account is locked or disabled.
@@ -64,9 +66,10 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
     }
 
-    pub(super) async fn run(&mut self, mut step: Step<Ticket>) {
+    /// Performs the steps of the flow. Returns the bind if its client should not wait for the directory's answer.
+    pub(super) async fn run(&mut self, mut step: Step<Ticket>) -> Option<Box<UnansweredBind>> {
         let request = self.exchange.request;
-        let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) else { return };
+        let simple = request.parsed().as_ref().and_then(SimpleBind::of)?;
         loop {
             if self.attempt.flow.is_second_try() && !self.exchange.needs_new_connection {
                 self.exchange.insist_on_new_connection();
@@ -77,12 +80,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 self.attempt.flow.account_to_pin().filter(pins_accounts).map(NameHash::of_account);
             // The rare steps are boxed, because they would enlarge the future of every login.
             let happened = match step {
-                Step::AwaitIdentical(ticket) => {
-                    Box::pin(await_equal(ticket, self.exchange.session.prepare_to_wait())).await
-                }
-                Step::AskCoordinator => {
-                    Box::pin(self.attempt.ask_coordinator(self.exchange.session.prepare_to_wait())).await
-                }
+                Step::AwaitIdentical(ticket) => Box::pin(self.await_identical(ticket)).await,
+                Step::AskCoordinator => Box::pin(self.ask_coordinator()).await,
                 Step::Lock { lock, after } => Box::pin(self.lock_account(lock, after)).await,
                 Step::TakeSlot(slots) => {
                     self.slot = None;
@@ -101,8 +100,21 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                     if let Some(reason) = unprotected {
                         self.exchange.report().unprotected(request, reason);
                     }
-                    let answer = self.exchange.ask_directory().await;
-                    StepResult::Answered(self.take_answer(answer))
+                    self.exchange.session.note_bind_for_searches();
+                    match self.exchange.send().await {
+                        Ok((forwarded, Sent::Answered(message, peek))) => {
+                            let answer = self.exchange.receive(forwarded, message, &peek, false).await;
+                            self.take_answer(answer)
+                        }
+                        Ok((forwarded, Sent::Slow(slow))) => {
+                            let mut bind = Box::new(UnansweredBind { forwarded, slow });
+                            match Box::pin(self.await_slow(&mut bind)).await {
+                                Some(happened) => happened,
+                                None => return Some(bind),
+                            }
+                        }
+                        Err(error) => self.take_answer(Err(error)),
+                    }
                 }
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
@@ -110,30 +122,76 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                     // retry does not reach the directory.
                     let is_cached =
                         outcome.would_be_refused.is_none() && outcome.answer.is_some_and(|(_, class)| class.is_wrong());
-                    return match self.answer.take() {
+                    match self.answer.take() {
+                        _ if !self.exchange.has_client => {}
                         Some((answer, _)) if answer.account == Account::InDoubt && is_cached => {
                             self.exchange.leave_unanswered(Unanswered::MayLackEntry)
                         }
                         Some((answer, _)) => self.exchange.pass_answer(answer).await,
                         None => self.answer_error(FlowError::NoDirectory),
-                    };
+                    }
+                    return None;
                 }
-                Step::Refuse { verdict, reason } => return Box::pin(self.refuse(&simple, &verdict, reason)).await,
-                Step::Fail(error) => return self.answer_error(error),
+                Step::Refuse { verdict, reason } => {
+                    Box::pin(self.refuse(&simple, &verdict, reason)).await;
+                    return None;
+                }
+                Step::Fail(error) => {
+                    self.answer_error(error);
+                    return None;
+                }
             };
-            let session = &*self.exchange.session;
-            (step, self.provisional) =
-                simple.present(session, session.worker.now(), |presented| self.attempt.advance(presented, happened));
+            step = self.advance(&simple, happened);
         }
+    }
+
+    /// Performs the steps that follow the result of a bind that was sent earlier.
+    pub(super) async fn resume(&mut self, happened: StepResult) {
+        let request = self.exchange.request;
+        if let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) {
+            let step = self.advance(&simple, happened);
+            self.run(step).await;
+        }
+    }
+
+    #[inline]
+    fn advance(&mut self, simple: &SimpleBind<'_>, happened: StepResult) -> Step<Ticket> {
+        let session = &*self.exchange.session;
+        let (step, provisional) =
+            simple.present(session, session.worker.now(), |presented| self.attempt.advance(presented, happened));
+        self.provisional = provisional;
+        step
+    }
+
+    async fn await_identical(&mut self, ticket: Ticket) -> StepResult {
+        let BindExchange { session, deadline, .. } = self.exchange;
+        session.prepare_to_wait();
+        await_equal(ticket, deadline.until_over(&session.worker, &session.client.transport)).await
+    }
+
+    async fn ask_coordinator(&mut self) -> StepResult {
+        let BindExchange { session, deadline, .. } = self.exchange;
+        session.prepare_to_wait();
+        self.attempt.ask_coordinator(deadline.until_over(&session.worker, &session.client.transport)).await
     }
 
     async fn lock_account(&mut self, wanted: AccountLock, after: Duration) -> StepResult {
         (self.lock, self.slot) = (None, None);
         let may_keep_read = self.has_read && after.is_zero() && self.exchange.has_connection();
+        let depends_on_lock = self.attempt.flow.depends_on_lock();
+        let deadline = self.exchange.deadline;
         let (session, held) = (&mut *self.exchange.session, &mut self.lock);
-        let (gate, source) = (session.worker.shared.gate.clone(), session.source);
-        let limit = session.worker.with_settings(|settings| settings.request_timeout);
-        let mut locking = pin!(async { gate.lock_account(wanted, source, limit).await.map(|lock| *held = Some(lock)) });
+        let (worker, source) = (&*session.worker, session.source);
+        let client = &session.client.transport;
+        let stop = async {
+            if depends_on_lock {
+                deadline.until_over(worker, client).await;
+            } else {
+                tokio::time::sleep(worker.with_settings(|settings| settings.request_timeout)).await;
+            }
+        };
+        let gate = &worker.shared.gate;
+        let mut locking = pin!(async { gate.lock_account(wanted, source, stop).await.map(|lock| *held = Some(lock)) });
         if may_keep_read && let Ok(locked) = tokio::time::timeout(FREE_LOCK_TIMEOUT, &mut locking).await {
             return if locked.is_ok() { StepResult::LockedWithoutWaiting } else { StepResult::Locked(locked) };
         }
@@ -152,7 +210,12 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             tokio::time::sleep(after).await;
         }
         let refused_at = self.answer.as_ref().and_then(|(answer, _)| Some(&answer.refused_at.as_ref()?.1));
-        let read = self.exchange.read_account(is_needed, refused_at).await;
+        let need = match is_needed {
+            false => ReadNeed::Optional,
+            true if self.attempt.flow.is_reading_before_send() => ReadNeed::BeforeSend,
+            true => ReadNeed::Needed,
+        };
+        let read = self.exchange.read_account(need, refused_at).await;
         self.has_read = true;
         StepResult::Read(read.map_err(|error| self.unanswered = Some(error)).ok())
     }
@@ -177,8 +240,11 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         }
     }
 
-    fn take_answer(&mut self, answer: Result<Answer, Unanswered>) -> Outcome {
-        let Ok(answer) = answer.map_err(|error| self.unanswered = Some(error)) else { return Outcome::Fault };
+    pub(super) fn take_answer(&mut self, answer: Result<Answer, Unanswered>) -> StepResult {
+        let Ok(answer) = answer.map_err(|error| self.unanswered = Some(error)) else {
+            return StepResult::Answered(Outcome::Fault);
+        };
+        self.exchange.conclude(&answer);
         // The decision flow learns of a rejection only after another account read, so tell the account's login queue
         // now. Otherwise the queue could release many logins with the same password meanwhile, and each would count as
         // a failure at the directory.
@@ -188,7 +254,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let rejection = answer.verdict.as_ref().filter(|_| answer.refused_at.is_some());
         self.is_locked_or_disabled =
             matches!(rejection.and_then(obstacle_in), Some(Obstacle::Locked | Obstacle::Disabled));
-        self.answer.insert((answer, self.attempt.step_began)).0.take_outcome()
+        StepResult::Answered(self.answer.insert((answer, self.attempt.step_began)).0.take_outcome())
     }
 
     /// Releases the account's waiting binds, and reports the outcome of the directory's answer.

@@ -1,19 +1,67 @@
 //! Sends one bind to the directory, at most once.
 
+use std::pin::pin;
+
 use bindproxy_core::store::Verdict;
 
 use super::BindExchange;
 use super::answer::{Account, Answer};
+use super::deadline::{SLOW_AFTER, within};
+use super::slow::SlowBind;
+use crate::clock::Precise;
+use crate::codec::bind::Bind;
+use crate::codec::frame::Peek;
 use crate::codec::{code, edit};
 use crate::directory_server::connection::{ExchangeError, PolicyControl};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
-use crate::upstream::pool::{CheckoutError, Need};
-use crate::upstream::routing::bind_report::ForwardedBind;
+use crate::upstream::pool::{Canary, CheckoutError, Need};
+use crate::upstream::routing::bind_report::AnsweredBind;
+use crate::upstream::shared::queue::Serial;
+
+/// The facts about a sent bind that are needed to interpret its answer.
+#[derive(Clone, Copy)]
+pub(super) struct Forwarded {
+    serial: Serial,
+    canary: Option<Canary>,
+    adds_password_policy: bool,
+    policy: PolicyControl,
+    started: Precise,
+}
+
+pub(super) enum Sent {
+    Answered(Vec<u8>, Peek),
+    Slow(Box<SlowBind>),
+}
+
+/// A bind of the decision flow that has been sent, and has no answer yet.
+pub(super) struct UnansweredBind {
+    pub(super) forwarded: Forwarded,
+    pub(super) slow: Box<SlowBind>,
+}
+
+impl Forwarded {
+    /// Returns true if the bind was sent to test a server that looks empty.
+    pub(super) fn is_test(&self) -> bool {
+        self.canary.is_some()
+    }
+}
 
 impl BindExchange<'_> {
-    /// Sends the bind to a directory, at most once, and returns the answer.
-    pub(super) async fn send(&mut self) -> Result<Answer, Unanswered> {
+    /// Sends a bind whose result matters only to its client, and returns the answer.
+    pub(super) async fn ask_directory(&mut self) -> Result<Answer, Unanswered> {
+        let (forwarded, sent) = self.send().await?;
+        match sent {
+            Sent::Answered(message, peek) => self.receive(forwarded, message, &peek, false).await,
+            Sent::Slow(mut slow) => {
+                let (message, peek) = Box::pin(self.wait_while_client_does(&mut slow, self.request)).await?;
+                self.receive(forwarded, message, &peek, slow.is_overdue()).await
+            }
+        }
+    }
+
+    /// Sends the bind to a directory, at most once.
+    pub(super) async fn send(&mut self) -> Result<(Forwarded, Sent), Unanswered> {
         let bind = self.request;
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
@@ -35,85 +83,88 @@ impl BindExchange<'_> {
             Box::pin(self.send_first_bind()).await?;
         }
         let addressed = self.session.bind_with_client_address(bind);
-        let Some(mut attached) = self.session.link.own() else {
-            return Err(CheckoutError::Unavailable.into());
-        };
         let bind = addressed.as_ref().unwrap_or(bind);
-        let (adds, timeout) = worker.with_settings(|settings| {
-            (settings.targets.adds_password_policy(attached.target()), settings.request_timeout)
-        });
+        let target = self.session.link.attached().ok_or(CheckoutError::Unavailable)?.target();
+        let adds = worker.with_settings(|settings| settings.targets.adds_password_policy(target));
         let policy = if adds && bind.lacks_password_policy() { PolicyControl::Added } else { PolicyControl::AsSent };
-        let (started, answers_before) = (worker.shared.clock.precise(), attached.target().state.answer_count());
-        let exchanged = attached.bind(bind, policy, timeout).await;
-        let verdict =
-            exchanged.as_ref().ok().and_then(|(message, answer)| Verdict::from_response(message, answer).ok());
-        let result = exchanged.as_ref().map(|_| verdict.as_ref());
-        let outcome = ForwardedBind { bind, result, answers_before, adds_password_policy: adds };
-        let has_rule = |verdict: &Verdict| worker.shared.gate.cache().has_rule_for(verdict);
-        worker.pool.routing.report_bind(&attached, &outcome, has_rule);
-        let metrics = &attached.target().metrics;
-        match exchanged {
-            Ok((message, answer)) => {
-                let taken = started.elapsed();
-                metrics.duration(Operation::Bind, taken);
-                worker.shared.metrics.request_forwarded(Operation::Bind, taken);
-                metrics.request(Operation::Bind, upstream_result(verdict.as_ref()));
-                let code = verdict.as_ref().map(Verdict::code);
-                let refused_at =
-                    (code != Some(code::SUCCESS)).then(|| (attached.target().clone(), attached.address().clone()));
-                let stripped = match policy {
-                    PolicyControl::Added => edit::strip_password_policy_response(&message, &answer).ok(),
-                    PolicyControl::AsSent => None,
-                };
-                let upstream = attached.target().name.clone();
-                let may_lack_account = code == Some(code::INVALID_CREDENTIALS)
-                    && (adds || bind.asks_for_password_policy())
-                    && attached.address().health().may_be_partial_copy();
-                let message = stripped.unwrap_or(message);
-                let has_policy_control = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
-                let account = Account::Assumed;
-                let answer = Answer { message, verdict, upstream, refused_at, account, has_policy_control, serial };
-                if canary.is_some() || may_lack_account {
-                    return Box::pin(self.examine(answer, canary)).await;
-                }
-                Ok(answer)
-            }
-            Err(error) => {
-                let (result, cause) = failure_of(&error);
-                metrics.request(Operation::Bind, result);
-                tracing::debug!(upstream = %attached.target().name, %error, "bind got no answer; it is not retried");
-                self.session.link.drop_and_forget_server();
-                Err(cause)
-            }
-        }
+        let started = worker.shared.clock.precise();
+        let sent = self.write(bind, policy, started).await?;
+        Ok((Forwarded { serial, canary, adds_password_policy: adds, policy, started }, sent))
     }
 
+    /// Sends an anonymous bind as the connection's first bind, in place of the client's first one. This works even if
+    /// the directory rejects it.
     async fn send_first_bind(&mut self) -> Result<(), Unanswered> {
-        let worker = self.session.worker.clone();
-        let timeout = worker.with_settings(|settings| settings.request_timeout);
-        let answers_before = self.session.link.attached().map_or(0, |it| it.target().state.answer_count());
-        let Err(error) = self.session.link.send_first_bind(timeout).await else { return Ok(()) };
-        // Unless the failure is reported, clients would stay at a server that stalls every bind.
-        if let Some(attached) = self.session.link.own() {
-            let outcome =
-                ForwardedBind { bind: self.request, result: Err(&error), answers_before, adds_password_policy: false };
-            worker.pool.routing.report_bind(&attached, &outcome, |_| false);
-            attached.target().metrics.request(Operation::Bind, failure_of(&error).0);
+        let anonymous = Bind::simple(1, "", b"");
+        let started = self.session.worker.shared.clock.precise();
+        if let Sent::Slow(mut slow) = self.write(&anonymous, PolicyControl::AsSent, started).await? {
+            self.wait_while_client_does(&mut slow, &anonymous).await?;
         }
-        self.session.link.drop_and_forget_server();
-        Err(failure_of(&error).1)
+        Ok(())
     }
-}
 
-fn failure_of(error: &ExchangeError) -> (UpstreamResult, Unanswered) {
-    match error {
-        ExchangeError::Timeout(_) => (UpstreamResult::Timeout, Unanswered::TimedOut),
-        ExchangeError::Lost(_) | ExchangeError::Disconnected | ExchangeError::Garbage(_) => {
-            (UpstreamResult::ConnectionLost, Unanswered::ConnectionLost)
+    /// Writes a bind to the session's connection, and returns its answer unless that is slow.
+    async fn write(&mut self, bind: &Bind, policy: PolicyControl, started: Precise) -> Result<Sent, Unanswered> {
+        let timeout = self.session.worker.with_settings(|settings| settings.request_timeout);
+        let mut own = self.session.link.own().ok_or(CheckoutError::Unavailable)?;
+        let answers_before = own.target().state.answer_count();
+        let written = within(|| timeout, pin!(own.send_bind(bind, policy))).await;
+        let mut pending = match written.unwrap_or(Err(ExchangeError::Timeout(timeout))) {
+            Ok(pending) => pending,
+            Err(error) => return Err(self.lose_connection(&error)),
+        };
+        match tokio::time::timeout(SLOW_AFTER, own.bind_answer(&mut pending, bind)).await {
+            Ok(Ok((message, peek))) => Ok(Sent::Answered(message, peek)),
+            Ok(Err(error)) => Err(self.lose_connection(&error)),
+            Err(_) => {
+                let sent_at = self.session.worker.shared.clock.tick_of(started);
+                Ok(Sent::Slow(Box::new(SlowBind::new(pending, sent_at, answers_before))))
+            }
         }
     }
-}
 
-fn upstream_result(verdict: Option<&Verdict>) -> UpstreamResult {
-    verdict.map_or(UpstreamResult::Other, |verdict| UpstreamResult::from_code(verdict.code()))
+    /// Interprets the directory's answer, and reports it to the health of its server.
+    pub(super) async fn receive(
+        &mut self,
+        Forwarded { serial, canary, adds_password_policy, policy, started }: Forwarded,
+        message: Vec<u8>,
+        peek: &Peek,
+        is_late: bool,
+    ) -> Result<Answer, Unanswered> {
+        let bind = self.request;
+        let worker = &self.session.worker;
+        let routing = &worker.pool.routing;
+        let own = self.session.link.own().ok_or(Unanswered::ConnectionLost)?;
+        let verdict = Verdict::from_response(&message, peek).ok();
+        let code = verdict.as_ref().map(Verdict::code);
+        // An answer that comes after the client was sent away must not bring the server back into use.
+        if self.has_client {
+            if !is_late || routing.report_late_answer(&own, code) {
+                let answered = AnsweredBind { bind, verdict: verdict.as_ref(), adds_password_policy };
+                routing.report_bind(&own, &answered, |verdict| worker.shared.gate.cache().has_rule_for(verdict));
+            }
+            let taken = started.elapsed();
+            let metrics = &own.target().metrics;
+            metrics.duration(Operation::Bind, taken);
+            metrics.request(Operation::Bind, code.map_or(UpstreamResult::Other, UpstreamResult::from_code));
+            worker.shared.metrics.request_forwarded(Operation::Bind, taken);
+        }
+        let refused_at = (code != Some(code::SUCCESS)).then(|| (own.target().clone(), own.address().clone()));
+        let stripped = match policy {
+            PolicyControl::Added => edit::strip_password_policy_response(&message, peek).ok(),
+            PolicyControl::AsSent => None,
+        };
+        let upstream = own.target().name.clone();
+        let may_lack_account = code == Some(code::INVALID_CREDENTIALS)
+            && (adds_password_policy || bind.asks_for_password_policy())
+            && own.address().health().may_be_partial_copy();
+        let message = stripped.unwrap_or(message);
+        let has_policy_control = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
+        let account = Account::Assumed;
+        let answer = Answer { message, verdict, upstream, refused_at, account, has_policy_control, serial };
+        if canary.is_some() || may_lack_account {
+            return Box::pin(self.examine(answer, canary)).await;
+        }
+        Ok(answer)
+    }
 }

@@ -6,14 +6,17 @@
 mod answer;
 mod connection;
 mod controls;
+mod deadline;
 mod decide;
 mod doubt;
 mod forward;
+mod late_answer;
 mod plan;
 mod read_account;
 mod report;
 mod sasl;
 mod simple;
+mod slow;
 
 use std::sync::Arc;
 
@@ -25,6 +28,7 @@ use bindproxy_status::UnprotectedReason;
 use rand::RngExt;
 
 use self::answer::Answer;
+use self::deadline::Deadline;
 use self::decide::FlowDriver;
 pub use self::plan::BindPlan;
 pub(super) use self::report::BindReport;
@@ -40,6 +44,9 @@ use crate::refusal::{Refusable, Refusal, Unanswered};
 pub(super) struct BindExchange<'a> {
     session: &'a mut Session,
     request: &'a Bind,
+    deadline: Deadline,
+    /// False if the client no longer waits, and the answer is only recorded.
+    has_client: bool,
     /// Set if the bind must go to the one server that counts the failures of its account. Each domain controller has
     /// its own `badPwdCount`, so the count would be read too low if the attempts were spread over several.
     pinned_account: Option<NameHash>,
@@ -59,8 +66,10 @@ pub(super) struct BindExchange<'a> {
 impl<'a> BindExchange<'a> {
     pub(super) fn new(session: &'a mut Session, request: &'a Bind) -> Self {
         Self {
+            deadline: Deadline { began: session.handle.last_activity() },
             session,
             request,
+            has_client: true,
             pinned_account: None,
             needs_new_connection: false,
             account_found_at: None,
@@ -76,11 +85,13 @@ impl<'a> BindExchange<'a> {
                 self.answer_locally(&verdict, RefusalReason::StillWrong, Failed::Here(password)).await;
             }
             BindPlan::Blocked(verdict) => Box::pin(self.answer_blocked(&verdict)).await,
-            BindPlan::Decide(attempt, step) => FlowDriver::new(self, attempt).run(*step).await,
-            BindPlan::Forward => match Box::pin(self.ask_directory()).await {
-                Ok(answer) => Box::pin(self.pass_answer(answer)).await,
-                Err(error) => self.leave_unanswered(error),
-            },
+            BindPlan::Decide(attempt, step) => {
+                let mut driver = FlowDriver::new(self, attempt);
+                if let Some(unanswered) = driver.run(*step).await {
+                    driver.continue_without_client(*unanswered);
+                }
+            }
+            BindPlan::Forward => Box::pin(self.pass_uncached()).await,
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(layer).await,
             BindPlan::Refuse(refusal) => self.refuse(refusal),
         }
@@ -91,14 +102,26 @@ impl<'a> BindExchange<'a> {
         BindReport::new(self.session)
     }
 
-    /// Sends the bind, and updates the session's login according to the answer.
-    async fn ask_directory(&mut self) -> Result<Answer, Unanswered> {
+    /// Forwards a simple bind that the cache does not cover.
+    async fn pass_uncached(&mut self) {
         self.session.note_bind_for_searches();
-        let answer = self.send().await?;
+        match self.ask_directory().await {
+            Ok(answer) => {
+                self.conclude(&answer);
+                self.pass_answer(answer).await;
+            }
+            Err(error) => self.leave_unanswered(error),
+        }
+    }
+
+    /// Updates the session's login according to the answer to a simple bind.
+    fn conclude(&mut self, answer: &Answer) {
+        if !self.has_client {
+            return;
+        }
         self.session.link.conclude_simple_bind(self.request, answer.verdict.as_ref());
         self.session.record_ending(Ending::Directory(answer.verdict.as_ref().map(Verdict::code)));
-        self.report().answered_by_directory(self.request, &answer);
-        Ok(answer)
+        self.report().answered_by_directory(self.request, answer);
     }
 
     /// Gives the client the directory's answer.

@@ -16,16 +16,29 @@ use crate::directory_server::health::degradation::Degradation;
 use crate::directory_server::health::view::BindAnswer;
 use crate::directory_server::target::Target;
 use crate::directory_server::target::addresses::Address;
+use crate::net::stream::Transport;
 use crate::refusal::Unanswered;
 use crate::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::session::link::OwnConnection;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::routing::Destination;
 
-/// Time limit for a read that the bind can do without. If the soft lockout needs the read, the request timeout applies
-/// instead.
+/// Time limit for a read that the bind can do without.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
+/// A read that has timed out is repeated with a longer time limit, and once more if its server is given up meanwhile.
+const MAX_REPEATED_READS: u32 = 2;
+
+/// How much a bind depends on an account read, which decides how long it waits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReadNeed {
+    Optional,
+    /// The soft lockout needs the read, but the client gets an answer without it. The request timeout applies.
+    Needed,
+    /// The soft lockout sends no bind without the read. The bind's deadline applies.
+    BeforeSend,
+}
 
 impl BindExchange<'_> {
     /// Reads the account that the bind names.
@@ -44,7 +57,7 @@ impl BindExchange<'_> {
     /// An error means that there is no connection to a directory.
     pub(super) async fn read_account(
         &mut self,
-        is_needed: bool,
+        need: ReadNeed,
         refused_at: Option<&Arc<Address>>,
     ) -> Result<Read, Unanswered> {
         let worker = self.session.worker.clone();
@@ -59,8 +72,12 @@ impl BindExchange<'_> {
             return Ok(Read { found: Found::Unreadable, server, kind: None, lockout: configured });
         };
         let (began, mut pause, mut failed_probe) = (worker.now(), Duration::ZERO, None);
+        let is_needed = need != ReadNeed::Optional;
+        // The first read has the request timeout even if the bind may wait longer, so that its timeout counts against
+        // the server in time.
+        let mut limit = if is_needed || is_patient() { timeout } else { OPTIONAL_READ_TIMEOUT };
+        let mut repetitions = if need == ReadNeed::BeforeSend { MAX_REPEATED_READS } else { 0 };
         loop {
-            let limit = if is_needed || is_patient() { timeout } else { OPTIONAL_READ_TIMEOUT };
             let (server, read) = self.read_once(&service_account, limit, refused_at, failed_probe.take()).await?;
             let read = match read {
                 Ok(read) => read,
@@ -76,6 +93,14 @@ impl BindExchange<'_> {
                 Err(ReadError::NotFound) => Found::Nobody,
                 Err(ReadError::OtherServer) => Found::Late,
                 Err(error) if !error.is_temporary() => Found::Unreadable,
+                Err(ReadError::Busy | ReadError::Exchange(ExchangeError::Timeout(_)))
+                    if repetitions > 0 && !self.deadline.is_over(&worker, &self.session.client.transport) =>
+                {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                    repetitions -= 1;
+                    limit = self.deadline.left(&worker);
+                    continue;
+                }
                 Err(_) if !is_needed || worker.now().since(began) >= timeout => Found::Late,
                 Err(_) => {
                     pause += RETRY_PAUSE;
@@ -137,22 +162,31 @@ impl BindExchange<'_> {
         failed_probe: Option<FailedProbe>,
     ) -> Result<(Arc<str>, ProbedRead), Unanswered> {
         let bind = self.request;
+        let deadline = self.deadline;
         let (worker, is_dedicated) = (self.session.worker.clone(), self.session.link.is_dedicated());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
-        let read_on = async |own: &mut OwnConnection<'_>| {
+        let read_on = async |own: &mut OwnConnection<'_>, client: &Transport| {
             if let Some(failed) = &failed_probe {
                 worker.pool.note_replacement(failed, own);
             }
-            own.read_account(&worker.pool, service_account, bind.name(), limit).await
+            if limit <= worker.with_settings(|settings| settings.request_timeout) {
+                return own.read_account(&worker.pool, service_account, bind.name(), limit).await;
+            }
+            let in_vain = deadline.until_read_is_in_vain(&worker, client, Destination::of(own), bind);
+            tokio::select! {
+                biased;
+                read = Box::pin(own.read_account(&worker.pool, service_account, bind.name(), limit)) => read,
+                () = Box::pin(in_vain) => Ok(Err(ReadError::Exchange(ExchangeError::Timeout(limit)))),
+            }
         };
-        let read_elsewhere = async |target: &Arc<Target>| {
+        let read_elsewhere = async |target: &Arc<Target>, client: &Transport| {
             let Some(mut other) = worker.pool.checkout_for_reading(target, limit).await else {
                 return Ok(Err(ReadError::Busy));
             };
             let read = if is_other(&other) {
                 Ok(Err(ReadError::OtherServer))
             } else {
-                read_on(&mut other.as_mut().into()).await
+                read_on(&mut other.as_mut().into(), client).await
             };
             if !is_broken(&read) {
                 worker.pool.give_back(*other);
@@ -165,7 +199,7 @@ impl BindExchange<'_> {
             // soft lockout, a read at the stalled server would keep the bind from ever reaching the standby.
             let routing = &worker.pool.routing;
             if let Some(standby) = routing.has_server_that_looks_empty().then(|| routing.last_resort(bind)).flatten() {
-                return Ok((standby.name.clone(), read_elsewhere(&standby).await));
+                return Ok((standby.name.clone(), read_elsewhere(&standby, &self.session.client.transport).await));
             }
         }
         // After a rejection, stay on the connection that carried the bind. That rejection may have marked the server as
@@ -188,12 +222,12 @@ impl BindExchange<'_> {
         if is_dedicated {
             // Read on another connection. An MFA gateway treats the first bind of a connection differently, so the
             // service account must not bind on the client's connection.
-            return Ok((server, read_elsewhere(attached.target()).await));
+            return Ok((server, read_elsewhere(attached.target(), &self.session.client.transport).await));
         }
         if refused_at.is_none() {
             worker.pool.replace_reader(&attached);
         }
-        let read = read_on(&mut attached).await;
+        let read = read_on(&mut attached, &self.session.client.transport).await;
         // Report a failed read like a failed bind. The soft lockout sends no bind after it, so a broken server would
         // otherwise never see a bind fail, and would keep its clients.
         match read {

@@ -18,7 +18,7 @@ impl BindExchange<'_> {
     /// Forwards one step of a login.
     pub(super) async fn pass_opaque(&mut self, layer: Layer) {
         let bind = self.request;
-        let answer = match self.send().await {
+        let answer = match Box::pin(self.ask_directory()).await {
             Ok(answer) => answer,
             Err(error) => return self.leave_unanswered(error),
         };

@@ -4,14 +4,12 @@
 //! during a bind, and a bind that gets no answer ends in [`UpstreamLink::become_anonymous`].
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bindproxy_core::store::Verdict;
 
 use super::UpstreamLink;
 use super::login::{Layer, Login};
 use crate::codec::bind::Bind;
-use crate::directory_server::connection::ExchangeError;
 use crate::directory_server::target::addresses::Address;
 use crate::directory_server::target::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
@@ -89,16 +87,10 @@ impl UpstreamLink {
             && matches!(&self.attached, Some(Attachment::Own(own, _)) if !own.has_carried_bind())
     }
 
-    /// Sends an anonymous bind as the connection's first bind, in place of the client's first one. This works even if
-    /// the directory rejects it.
-    ///
-    /// # Errors
-    /// After an error, the connection cannot be used any more.
-    pub async fn send_first_bind(&mut self, limit: Duration) -> Result<(), ExchangeError> {
-        if let Some(own) = self.attached.as_mut().and_then(Attachment::own) {
-            own.bind_anonymously(limit).await?;
-        }
-        Ok(())
+    /// Moves the connection, on which a bind awaits its answer, to the link of another session.
+    pub fn hand_over_bind(&mut self, other: &mut Self) {
+        other.attached = self.attached.take();
+        self.last_server = None;
     }
 
     /// Updates the login from the directory's answer to a simple bind. `verdict` is `None` if the answer cannot be

@@ -12,7 +12,7 @@ use super::UpstreamLink;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::connection::{ExchangeError, PolicyControl};
+use crate::directory_server::connection::{ExchangeError, PendingBind, PolicyControl};
 use crate::net::stream::{Liveness, Transport};
 use crate::net::tunnel::{Broken, Transferred, Tunnel};
 use crate::service_account::ServiceAccount;
@@ -104,13 +104,26 @@ impl Deref for Traffic<'_> {
 
 impl OwnConnection<'_> {
     #[inline]
-    pub fn bind(
+    pub fn send_bind(
         &mut self,
         bind: &Bind,
         policy: PolicyControl,
-        limit: Duration,
+    ) -> impl Future<Output = Result<PendingBind, ExchangeError>> {
+        self.0.connection.send_bind(bind, policy)
+    }
+
+    #[inline]
+    pub fn bind_answer(
+        &mut self,
+        pending: &mut PendingBind,
+        bind: &Bind,
     ) -> impl Future<Output = Result<(Vec<u8>, Peek), ExchangeError>> {
-        self.0.bind(bind, policy, limit)
+        self.0.connection.bind_answer(pending, bind)
+    }
+
+    /// Gives up the permission to keep the connection after its bind. A login asks for it again.
+    pub fn release_slot(&mut self) {
+        self.0.connection.slot = None;
     }
 
     #[inline]

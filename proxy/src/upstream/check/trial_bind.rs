@@ -70,8 +70,10 @@ impl TrialBind {
         let answer = answer.filter(|answer| !bases.is_empty() || *answer != BindAnswer::of(code::REFERRAL));
         if !self.is_comparison {
             let unchecked = answer.filter(|answer| *answer != BindAnswer::Checked);
-            *connection.address.suspicious_bind.lock() =
-                unchecked.map(|answer| SuspiciousBind { name: self.name.clone(), answer });
+            // The client's bind may have been answered meanwhile, which ends the suspicion.
+            let mut suspicious = connection.address.suspicious_bind.lock();
+            *suspicious =
+                suspicious.take().and(unchecked).map(|answer| SuspiciousBind { name: self.name.clone(), answer });
         }
         answer
     }

@@ -17,6 +17,9 @@ use crate::directory_server::target::permits::{Grant, Permit};
 use crate::directory_server::target::session_slots::SessionSlot;
 use crate::upstream::check::{self, CheckError, ConnectOptions};
 
+/// How long a request waits for a free connection before an overdue bind loses its own.
+const MAX_PAUSE_BEFORE_CLOSING_BIND: Duration = Duration::from_millis(100);
+
 /// How long a request waits for a server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ConnectTimeouts {
@@ -222,7 +225,7 @@ impl Pool {
         }
     }
 
-    /// Waits in the queue of `target` for a connection.
+    /// Waits in the queue of `target` for a connection, and closes the oldest overdue bind if none becomes free.
     async fn wait(&self, target: &Arc<Target>, limit: Duration) -> Result<Granted, Failure> {
         if limit.is_zero() {
             return Err(Failure::Full);
@@ -231,7 +234,21 @@ impl Pool {
         let _waiting = Waiting::for_connection(self, target);
         (self.reclaim)(ReclaimRequest::ShedIdle(target.name.clone()));
         let claim = Claim { pool: self, key: (target.name.clone(), place.serial) };
-        match tokio::time::timeout(limit, place.granted).await {
+        let make_room = async {
+            // Pause first, because another worker may be about to give up an idle connection.
+            let pause = (limit / 2).min(MAX_PAUSE_BEFORE_CLOSING_BIND);
+            tokio::time::sleep(pause).await;
+            while !target.state.capacity.overdue_binds.close_oldest() {
+                tokio::time::sleep(MAX_PAUSE_BEFORE_CLOSING_BIND).await;
+            }
+            std::future::pending().await
+        };
+        let granted = tokio::select! {
+            biased;
+            granted = tokio::time::timeout(limit, place.granted) => granted,
+            never = make_room => never,
+        };
+        match granted {
             Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
             Ok(Ok(Grant::SetAside)) => claim.take().map(Granted::Connection).ok_or(Failure::Unreachable),
             Ok(Err(_)) => Err(Failure::Unreachable),

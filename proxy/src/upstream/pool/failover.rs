@@ -21,7 +21,7 @@ use crate::upstream::targets::Tier;
 
 /// With less time left than this, no further server is tried. The attempt would most likely time out, and that would
 /// count against a server that has had no chance.
-const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
+pub(super) const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(100);
 
 /// A server, with the tier (such as down or degraded) that decides how early it is tried.
 type RankedTarget = (Arc<Target>, Tier);

@@ -33,6 +33,7 @@ use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::connect::Dialer;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::health::outage::MAX_SERVER_PAUSE;
 use crate::directory_server::target::session_slots::{HeldByClients, SlotKind};
 use crate::directory_server::target::{Target, TargetState};
 use crate::metrics::Metrics;
@@ -182,8 +183,8 @@ impl Pool {
         }
     }
 
-    /// Checks out an idle or a new connection. It waits for a slow server for the longer of `connectTimeoutSeconds` and
-    /// `requestTimeoutSeconds`. The wait for a free connection is limited by the connect timeout.
+    /// Checks out an idle or a new connection. Each attempt waits for a slow server for the longer of
+    /// `connectTimeoutSeconds` and `requestTimeoutSeconds`. The wait for a free connection is limited by the connect timeout.
     ///
     /// Upstreams are tried in the order of the strategy, past those that are unreachable or full. If all are full, the
     /// session waits for the first of them. With `Affinity`, a bind waits for the server of its name, because another
@@ -215,13 +216,37 @@ impl Pool {
         ConnectTimeouts { head_start, deadline: self.now().after(self.routing.borrow_targets().connection_wait()) }
     }
 
+    /// Tries the servers again after a timeout, for as long as they may merely have paused. A direct client would wait
+    /// too, and one that never reconnects would otherwise be lost for good.
     pub(super) async fn find(
         &self,
         need: Need,
         last: Option<&TargetState>,
     ) -> Result<UpstreamConnection, CheckoutError> {
+        let began = self.now();
+        let mut attempt_began = began;
+        loop {
+            match self.try_servers(need, last, attempt_began).await {
+                Err(CheckoutError::Unavailable) => {}
+                found => return found,
+            }
+            let now = self.now();
+            let waited = now.since(attempt_began) + failover::MIN_ATTEMPT_TIME;
+            if waited < self.routing.borrow_targets().connection_wait() || now.since(began) >= MAX_SERVER_PAUSE {
+                return Err(CheckoutError::Unavailable);
+            }
+            attempt_began = now;
+        }
+    }
+
+    async fn try_servers(
+        &self,
+        need: Need,
+        last: Option<&TargetState>,
+        now: ProcessTick,
+    ) -> Result<UpstreamConnection, CheckoutError> {
         let current = self.routing.targets();
-        let (now, connect_timeout) = (self.now(), current.policy.connect_timeout_seconds.duration());
+        let connect_timeout = current.policy.connect_timeout_seconds.duration();
         let deadline = now.after(connect_timeout);
         let left = || self.now().until(deadline);
         let mut servers = current.in_order(need.name(), now);

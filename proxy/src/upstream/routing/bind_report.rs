@@ -1,6 +1,7 @@
 //! Reports the outcome of a client's bind to the health of the servers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bindproxy_core::store::Verdict;
 
@@ -8,7 +9,6 @@ use super::Routing;
 use super::redispatch::hash_of;
 use crate::codec::bind::Bind;
 use crate::codec::code;
-use crate::directory_server::connection::ExchangeError;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::health::address::Observation;
 use crate::directory_server::health::degradation::{Degradation, Diagnosis};
@@ -16,35 +16,30 @@ use crate::directory_server::health::failed_logins::lacks_logon_server;
 use crate::directory_server::health::outage::Failure;
 use crate::directory_server::health::view::BindAnswer;
 use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
+use crate::directory_server::target::addresses::{Address, SuspiciousBind};
 use crate::upstream::check::diagnosis::silence;
 
-/// A bind that was sent, and what came of it.
-pub struct ForwardedBind<'a> {
+/// A bind that the directory has answered.
+pub struct AnsweredBind<'a> {
     pub bind: &'a Bind,
-    /// `Ok(None)` if the answer is not a readable LDAPResult.
-    pub result: Result<Option<&'a Verdict>, &'a ExchangeError>,
-    /// [`crate::directory_server::target::TargetState::answer_count`] from before the bind.
-    pub answers_before: u64,
+    /// `None` if the answer is not a readable LDAPResult.
+    pub verdict: Option<&'a Verdict>,
     pub adds_password_policy: bool,
 }
 
 impl Routing {
-    /// Notes how a bind on the connection `own` has ended. `has_rule` says whether the negative cache has a rule for a
+    /// Notes the answer to a bind on the connection `own`. `has_rule` says whether the negative cache has a rule for a
     /// given bind response.
     #[inline]
     pub fn report_bind(
         &self,
         own: &ExclusiveConnection,
-        outcome: &ForwardedBind<'_>,
+        outcome: &AnsweredBind<'_>,
         has_rule: impl FnOnce(&Verdict) -> bool,
     ) {
         let (target, address, bind) = (own.target(), own.address(), outcome.bind);
         self.targets.borrow().note_bind(bind.name(), || self.now());
-        let verdict = match outcome.result {
-            Ok(verdict) => verdict,
-            Err(error) => return self.report_unanswered(own, outcome, error),
-        };
+        let verdict = outcome.verdict;
         let result = verdict.map(Verdict::code);
         target.bind_answered(address, bind, result);
         target.watch_answer(bind, verdict, outcome.adds_password_policy, has_rule, || self.now());
@@ -63,26 +58,57 @@ impl Routing {
         target.observe(address, Observation::RefusedGoodPassword { login, is_suspect, now });
     }
 
+    /// Notes that a bind has waited for another `limit` without an answer. `answers_before` is the server's
+    /// [`answer_count`](crate::directory_server::target::TargetState::answer_count) at the start of that time.
     #[cold]
-    fn report_unanswered(&self, own: &ExclusiveConnection, outcome: &ForwardedBind<'_>, error: &ExchangeError) {
-        let (target, address, bind) = (own.target(), own.address(), outcome.bind);
+    pub fn report_overdue_bind(&self, own: &ExclusiveConnection, bind: &Bind, limit: Duration, answers_before: u64) {
+        let (target, address) = (own.target(), own.address());
         let (targets, now) = (self.targets(), self.now());
-        if let ExchangeError::Timeout(limit) = *error {
-            let policy = &targets.policy.health_check;
-            address.note_suspicious_bind(bind, BindAnswer::none_within(limit));
-            // A timeout counts toward an outage only if the server has answered nothing else meanwhile. Otherwise three
-            // people who do not confirm their second factor would take down a server that is serving everybody else.
-            if target.state.answer_count() == outcome.answers_before {
-                target.record_health(Err(Some(silence(limit))), policy);
-                target.observe(address, Observation::Failed { failure: Failure::Timeout, policy, now });
-                target.observe(address, Observation::Unanswered { since: now.before(limit) });
-            }
-            target.observe(address, Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
-            self.tell_others(address, bind, false);
-        } else {
-            address.note_suspicious_bind(bind, BindAnswer::DROPPED);
+        let policy = &targets.policy.health_check;
+        targets.note_bind(bind.name(), || now);
+        address.note_suspicious_bind(bind, BindAnswer::none_within(limit));
+        // A timeout counts toward an outage only if the server has answered nothing else meanwhile. Otherwise three
+        // people who do not confirm their second factor would take down a server that is serving everybody else.
+        if target.state.answer_count() == answers_before {
+            target.record_health(Err(Some(silence(limit))), policy);
+            target.observe(address, Observation::Failed { failure: Failure::Timeout, policy, now });
+            target.observe(address, Observation::Unanswered { since: now.before(limit) });
         }
+        target.observe(address, Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
+        self.tell_others(address, bind, false);
         address.note_broken_connection(now);
+    }
+
+    /// Notes that an overdue bind was answered after all. Returns true if the answer shows that the server works, and
+    /// should be reported like any other.
+    ///
+    /// Many password backends delay their rejections on purpose. But a server that is this slow to accept a password
+    /// must remain suspect, or its clients would never move to a faster one.
+    #[cold]
+    pub fn report_late_answer(&self, own: &ExclusiveConnection, result: Option<u32>) -> bool {
+        let (target, address) = (own.target(), own.address());
+        let targets = self.targets();
+        let policy = &targets.policy.health_check;
+        // Without health checks, nothing else would end the outage that the bind's timeout has begun.
+        if !policy.enabled && address.health().unanswered_since().is_some() {
+            target.observe(address, Observation::Answered);
+            target.record_health(Ok(()), policy);
+        }
+        if result == Some(code::SUCCESS) {
+            return false;
+        }
+        let is_timeout =
+            |it: &mut SuspiciousBind| matches!(it.answer, BindAnswer::Fails(Degradation::BindsUnanswered(_)));
+        address.suspicious_bind.lock().take_if(is_timeout);
+        true
+    }
+
+    /// Notes that the connection has broken under a bind.
+    #[cold]
+    pub fn report_lost_bind(&self, own: &ExclusiveConnection, bind: &Bind) {
+        self.targets.borrow().note_bind(bind.name(), || self.now());
+        own.address().note_suspicious_bind(bind, BindAnswer::DROPPED);
+        own.address().note_broken_connection(self.now());
     }
 
     /// Logs that the directory frequently answers binds with "no logon server". Without a better server to compare

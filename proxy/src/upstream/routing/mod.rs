@@ -4,6 +4,7 @@
 pub(crate) mod bind_report;
 mod canary_login;
 pub(super) mod redispatch;
+mod slow_server;
 
 use std::cell::{Ref, RefCell};
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
+pub use self::slow_server::Destination;
 use super::check::CheckError;
 use super::check::diagnosis::diagnose;
 use super::removed_servers;

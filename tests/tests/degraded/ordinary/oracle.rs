@@ -56,9 +56,6 @@ pub(super) enum Verdict {
     InProgressAtStop,
     /// A request in progress is lost when its server is silent for 10 s while another is healthy.
     InProgressInSilence,
-    /// A login fails if all servers pause for longer than `requestTimeoutSeconds`. The matching direct login finished
-    /// just before the pause.
-    TimedOutInPause,
     /// A single proxy takes no connections while it restarts.
     ProxyAway,
     /// The proxy's port stays closed until a probe has found that the only server is back.
@@ -94,10 +91,6 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         let is_soon = proxied.failures == 1 || (habit == Habit::BusyWriter && began <= back + BUSY_WRITER_WAIT);
         is_refused_write && is_soon && away.start <= proxied.logged_in && proxied.connected <= back
     };
-    let is_cause_of_timeout = |silence: &Range<Duration>| {
-        let has_timed_out = proxied.result == Err(Fault::Disconnected) && proxied.ended - began >= LONG_SILENCE;
-        has_timed_out && direct.ended < silence.end && silence.contains(&proxied.ended)
-    };
     if matches!(proxied.result, Err(Fault::Code(BUSY | UNAVAILABLE))) {
         // No directory server in these tests sends this result code, so the proxy has made it up.
         Verdict::Harmed
@@ -111,8 +104,6 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         Verdict::ProxyAway
     } else if proxied.was_refused && events.returns.iter().any(|at| (*at..*at + REOPENING).contains(&began)) {
         Verdict::PortStillClosed
-    } else if events.total_silences.iter().any(is_cause_of_timeout) {
-        Verdict::TimedOutInPause
     } else if events.stops.iter().any(overlaps) {
         Verdict::InProgressAtStop
     } else if events.lone_silences.iter().any(|it| it.end - it.start >= LONG_SILENCE && overlaps(it))

@@ -57,12 +57,14 @@ fn an_operation_without_an_answer_is_logged_as_abandoned_or_cut_off() {
 fn a_bind_without_an_answer_is_logged_as_cut_off() {
     let slapd = Slapd::start(&Settings::default());
     let (dn, log) = (slapd.add_user("unanswered", "right"), Log::new());
-    let configuration =
-        Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", &PATIENT.replace("60", "1"));
+    let configuration = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", PATIENT);
     let proxy = logging_to(&configuration, &log.file, "ECS", ALL).start();
     slapd.process().freeze();
-    assert_eq!(proxy.endpoint().connect().try_bind(&dn, "right"), None);
-    slapd.process().thaw();
+    let mut client = proxy.endpoint().connect();
+    client.send(&request::message(1, &request::bind(&dn, "right")));
+    proxy.wait_for_metric("bindproxy_cache_lookups_total", &[], 1.0);
+    slapd.process().signal(Signal::KILL);
+    assert_eq!(client.frames_to_end(), []);
     assert_eq!(briefs(&log.after_end_of(proxy)), ["bind cut-off"]);
 }
 

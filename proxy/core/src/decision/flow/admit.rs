@@ -55,9 +55,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// reported as unprotected; otherwise, a flood of guesses could keep the user out just by occupying the lock.
     pub(super) fn on_locked(&mut self, result: Result<(), FlowError>) -> Step<D::Ticket> {
         if let (Some(AccountLock::Budget(_)), Err(error)) = (self.flow.admission.lock, result) {
-            // Without soft lockout, the account's mutex only serializes old passwords during a lockout.
-            let needs_lock = self.has_soft_lockout() || !self.flow.admission.is_locked_out;
-            if needs_lock && !self.flow.admission.judgment.is_good() {
+            if self.flow.depends_on_lock() {
                 return self.fail_after_wait(error);
             }
             self.flow.admission.concurrency = Concurrency::Uncontrolled;

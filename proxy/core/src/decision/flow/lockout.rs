@@ -15,9 +15,9 @@ use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::Read;
 use crate::decision::judge::PasswordClass;
 use crate::decision::step::{Driver, Protection, RefusalReason, Step};
-use crate::store::Credential;
 use crate::store::guess_queue::Awaited;
 use crate::store::record::{Record, RecordKey};
+use crate::store::{BindCache, Credential};
 use crate::time::Tick;
 
 /// Without account state tracking, a name with this many failures since its last login may be locked. OpenLDAP's
@@ -44,13 +44,17 @@ impl Flow {
     pub fn hides_correct_password(&self) -> bool {
         self.admission.is_locked_out || self.may_be_locked
     }
+
+    /// Returns true if the account cannot be read, and has enough failures that it may be locked.
+    pub(super) fn may_be_locked_in<W>(&self, cache: &BindCache<W>) -> bool {
+        !self.protection.reads_accounts()
+            && cache.shards().failure_count(&self.credential) >= FAILURES_OF_POSSIBLE_LOCKOUT
+    }
 }
 
 impl<D: Driver> FlowContext<'_, D> {
-    /// Returns true if the account cannot be read, and has enough failures that it may be locked.
     pub(super) fn may_be_locked(&self) -> bool {
-        !self.flow.protection.reads_accounts()
-            && self.cache.shards().failure_count(&self.flow.credential) >= FAILURES_OF_POSSIBLE_LOCKOUT
+        self.flow.may_be_locked_in(self.cache)
     }
 
     /// Notes whether an account read, which [`crate::decision::Accounts`] has already stored, shows a lockout.

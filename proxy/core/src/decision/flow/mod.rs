@@ -29,6 +29,7 @@ mod lookup;
 mod refusal;
 mod screen;
 mod shadow;
+mod slow_bind;
 mod waits;
 
 use std::mem;
@@ -257,6 +258,7 @@ impl Flow {
                 bind.read(Stage::ReadingAfter { sent, verdict, upstream, reads: 1 }, Duration::ZERO)
             }
             (Stage::Sent(sent), StepResult::Answered(outcome)) => bind.learn(&sent, outcome, None),
+            (Stage::Sent(sent), StepResult::GaveUp) => bind.on_gave_up(&sent),
             (Stage::ReadingAfter { sent, verdict, upstream, reads }, StepResult::Read(read)) => {
                 match sent.pause_for_count(read.as_ref(), reads) {
                     Some(pause) => bind.read(Stage::ReadingAfter { sent, verdict, upstream, reads: reads + 1 }, pause),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::account::decide::SETTLING_TIME;
 use crate::account::{AccountState, DirectoryTime, LockoutPolicy, PasswordChange, TIMESTAMP_ROUNDING};
-use crate::store::record::{FailedAttempt, Record, ServerTags};
+use crate::store::record::{FailedAttempt, Record, ServerTag, ServerTags};
 use crate::time::Tick;
 
 /// The time that a failure or a password change at one server may take to reach another.
@@ -13,6 +13,8 @@ pub(super) const REPLICATION_DELAY: Duration = Duration::from_secs(60);
 /// The time that a failure may take to come back from the provider to an OpenLDAP consumer, which does not count
 /// failures itself.
 const CONSUMER_DELAY: Duration = Duration::from_secs(300);
+/// The time within which a server may still count a bind that the proxy has given up.
+const UNANSWERED_DELAY: Duration = Duration::from_secs(300);
 
 /// The failures of one account, as one server shows them at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -141,6 +143,7 @@ impl FailureCount<'_> {
         // failures look as if they had left the observation window.
         let is_behind = self.last_shown().is_some_and(|last| last.after(TIMESTAMP_ROUNDING) < at);
         match failed.shown_by {
+            Some(ServerTag::UNANSWERED) => age < UNANSWERED_DELAY,
             Some(_) if state.directory.lists_failures() && is_behind => true,
             // This server has shown the failure before, so a count that lacks it now was reset.
             Some(server) if self.server.has(server) => false,

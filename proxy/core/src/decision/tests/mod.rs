@@ -12,6 +12,7 @@ mod guess_queue;
 mod lockout;
 mod parallel;
 mod site;
+mod slow_binds;
 mod spent;
 mod steps;
 mod user;

@@ -135,6 +135,9 @@ pub enum Validity {
 pub struct ServerTag(pub u32);
 
 impl ServerTag {
+    /// Stands for no server. It marks a bind that got no answer, which a server may count at any later time.
+    pub(crate) const UNANSWERED: Self = Self(u32::MAX);
+
     pub fn of(server: &str) -> Self {
         let [a, b, c, d, ..] = *blake3::hash(server.as_bytes()).as_bytes();
         Self(u32::from_le_bytes([a, b, c, d]).max(1))
