@@ -50,6 +50,7 @@ pub fn of(directory: &Directory, service_account: &Grantee, soft_lockout: Option
             remarks.extend(directory.is_read_only().then(|| read_only(soft_lockout)));
             remarks.extend(has_other_domains(directory, soft_lockout).then(other_domains));
             remarks.extend(directory.masking_subtrees.iter().map(|subtree| masked(subtree)));
+            remarks.extend(directory.has_early_lockout().then(early_lockout));
             remarks.extend(remarks_on_policies(directory, service_account, soft_lockout));
             remarks.extend(without_accounts(directory, service_account));
             Access {
@@ -134,6 +135,13 @@ fn masked(subtree: &str) -> String {
     )
 }
 
+fn early_lockout() -> String {
+    format!(
+        "{}; more accounts can be locked until you set lockoutPolicy to that policy, or let the service account read it",
+        UnprotectedReason::EarlyLockout
+    )
+}
+
 fn remarks_on_policies(
     directory: &Directory,
     service_account: &Grantee,
@@ -144,10 +152,6 @@ fn remarks_on_policies(
         && directory.policies.covers_default_policy()
     {
         remarks.push(format!("{gap}; {}", grant::policy_advice(directory.kind, service_account, false)));
-    }
-    if let Some(policy) = directory.policy().filter(|_| directory.gaps.contains(&UnprotectedReason::EarlyLockout)) {
-        let gap = UnprotectedReason::EarlyLockout;
-        remarks.push(format!("{gap}; the lowest assumed threshold is now {}", policy.max_failures));
     }
     let Some((settings, strictest)) = soft_lockout.zip(directory.policy()) else { return remarks };
     let (threshold, reserve) = (strictest.max_failures, strictest.reserve(settings.reserve));

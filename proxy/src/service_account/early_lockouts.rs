@@ -1,5 +1,5 @@
 //! Detects accounts that were locked earlier than the assumed lockout policy predicts, so that policy discovery can
-//! take that into account.
+//! end the safe verdict.
 
 use std::sync::Arc;
 

@@ -79,11 +79,14 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
     // With account state tracking, an old password causes one failure whatever the policy is. The TTL and soft lockout
     // depend on the real threshold, so they must not rely on a policy that only seems never to lock.
     let needs_threshold = soft_lockout.is_some() || !readable.is_some_and(Directory::is_tracked);
-    let lockout = lockout.filter(|_| !(needs_threshold && directory.is_some_and(Directory::may_lock_unseen)));
+    let may_lock_unseen = needs_threshold && directory.is_some_and(Directory::may_lock_unseen);
+    // After an early lockout, the risk is known, even if no visible policy locks accounts.
+    let has_locked = directory.is_some_and(Directory::has_early_lockout);
+    let lockout = lockout.filter(|_| has_locked || !may_lock_unseen);
     // Hidden attributes do not matter if no policy locks accounts.
     let hides_policy = directory.is_some_and(Directory::has_hidden_policy);
     let predicted = match (lockout, gap) {
-        (Some(Lockout::After(_)), _) if options.in_shadow => Safety::Shadow,
+        (Some(lockout), _) if options.in_shadow && (lockout != Lockout::Never || has_locked) => Safety::Shadow,
         (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy => unprotected(gap),
         _ if too_many_logins => unprotected(UnprotectedReason::TooManyLogins),
         (Some(lockout), _) => {
@@ -156,6 +159,22 @@ mod tests {
         let ttls = TtlRange { first_ttl: MINUTE, ttl: 15 * MINUTE, max_ttl: 1440 * MINUTE };
         let options = Options { reads_accounts: true, soft_lockout: None, lockout: None, in_shadow: false, ttls };
         assess(&options, Survey::Known(directory), observed)
+    }
+
+    #[test]
+    fn an_early_lockout_ends_the_verdict_even_if_no_visible_policy_locks_accounts() {
+        let gap = UnprotectedReason::EarlyLockout;
+        for (lockout, passes_through) in
+            [(after(5), false), (Some(Lockout::Never), false), (Some(Lockout::Never), true)]
+        {
+            let mut directory = Directory { lockout, passes_through, ..Directory::new(Kind::OpenLdap, lockout) };
+            directory.policies.configured = None;
+            directory.policies.default_policy = crate::account::policy::DefaultPolicy::OneOfSeveral;
+            directory.note_gap(gap, "uid=alice");
+            let safety = assessed(&directory, Observed::default());
+            assert_eq!(safety, Safety::Unprotected { gap });
+            assert!(safety.to_string().contains("set lockoutPolicy"));
+        }
     }
 
     #[test]

@@ -368,7 +368,6 @@ pub(crate) mod tests {
             gap: None,
             stored_lock_time: None,
             early_lockout: None,
-            suspected_threshold: None,
             last_failure: (failures > 0).then(|| at(NOW - 100 + i64::from(failures))),
             doubtful_failures: 0,
             failures_began: None,

@@ -150,7 +150,12 @@ impl Directory {
     }
 
     pub fn has_hidden_policy(&self) -> bool {
-        self.gaps.contains(&UnprotectedReason::HiddenPolicy)
+        self.gaps.contains(&UnprotectedReason::HiddenPolicy) || self.has_early_lockout()
+    }
+
+    /// Returns true if an account was locked sooner than its known policy allows.
+    pub fn has_early_lockout(&self) -> bool {
+        self.gaps.contains(&UnprotectedReason::EarlyLockout)
     }
 
     /// Returns true if a policy may apply that could not be read.

@@ -7,14 +7,14 @@
 
 use bindproxy_codec::search::Entry;
 
-use super::lockout::{Lockout, LockoutPolicy};
+use super::lockout::LockoutPolicy;
 use super::policy::{AppliedPolicy, Policies, PolicyChange, PolicyReference};
 use super::time::DirectoryTime;
 use super::visible_entry;
 
 pub(super) const LOCKED_SINCE: &str = "pwdAccountLockedTime";
 /// A lock with a single failure almost always has another cause, such as a replica that lacks the other failures.
-const LOWEST_ASSUMED_THRESHOLD: u32 = 2;
+const FEWEST_FAILURES: u32 = 2;
 
 /// A lock whose timestamp is in the same second as the entry's last failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,10 +29,6 @@ pub struct EarlyLockout {
     pub(super) lock: FailureLock,
     /// The policy that the entry names.
     pub(super) policy_dn: Option<String>,
-    /// A policy that would explain the lockout.
-    pub(super) policy: LockoutPolicy,
-    /// The account's known policy, if that locks at all.
-    pub(super) expected: Option<LockoutPolicy>,
     /// True if a policy without `pwdLockout` may have written the lock, in which case slapd ignores it.
     pub(super) may_be_ignored: bool,
     pub(super) policies_changed: PolicyChange,
@@ -52,7 +48,7 @@ impl FailureLock {
         !self.may_be_ignored(policies) && policies.last_change.is_before(self.last)
     }
 
-    pub(super) fn count(&self) -> u32 {
+    fn count(&self) -> u32 {
         u32::try_from(self.failures.len()).unwrap_or(u32::MAX)
     }
 
@@ -79,24 +75,16 @@ impl EarlyLockout {
         applied: AppliedPolicy,
         policies: &Policies,
     ) -> Option<Self> {
-        let assumed = applied.enforced.limits();
         let lock = FailureLock::of(entry)?;
-        if lock.count() < LOWEST_ASSUMED_THRESHOLD || lock.is_allowed_by(assumed) {
+        if lock.count() < FEWEST_FAILURES || lock.is_allowed_by(applied.enforced.limits()) {
             return None;
         }
         // An account that names a readable policy has no hidden one, so its lock has another cause.
         if reference.dn().is_some_and(|dn| policies.get(dn).is_some()) {
             return None;
         }
-        let policy = LockoutPolicy {
-            max_failures: lock.count(),
-            window: assumed.filter(|it| it.counts(lock.first, lock.last)).and_then(|it| it.window),
-            lockout: assumed.and_then(|it| it.lockout),
-        };
         Some(Self {
             policy_dn: reference.dn().map(str::to_owned),
-            policy,
-            expected: assumed,
             may_be_ignored: lock.may_be_ignored(policies) || policies.is_known_to_be_hidden(reference),
             policies_changed: policies.last_change,
             lock,
@@ -110,8 +98,8 @@ impl EarlyLockout {
         self.lock.is_allowed_by(applied.enforced.limits())
     }
 
+    /// Returns true if `other` is no sign of a lower threshold, or of another policy, than this lockout.
     pub(super) fn covers(&self, other: &Self) -> bool {
-        let own = Lockout::After(self.policy);
-        self.policy_dn == other.policy_dn && own.strictest(Lockout::After(other.policy)) == own
+        self.policy_dn == other.policy_dn && self.lock.count() <= other.lock.count()
     }
 }

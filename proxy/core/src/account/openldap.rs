@@ -7,7 +7,7 @@ use bindproxy_codec::search::Entry;
 use super::directory::Directory;
 use super::early_lockout::FailureLock;
 use super::lockout::{Lockout, LockoutPolicy, some_unless_zero};
-use super::policy::{AppliedPolicy, PasswordPolicy, Policies, PolicyChange, PolicyReference};
+use super::policy::{AppliedPolicy, PasswordPolicy, Policies, PolicyChange};
 use super::state::{AccountStatus, EntryFacts, Lock, LockEnd, Unreadable};
 use super::time::DirectoryTime;
 use super::visible_entry::VisibleEntry;
@@ -45,7 +45,8 @@ pub(super) fn facts<'e>(
     let facts = ppolicy::facts_of_open_account(visible, policy, now)?;
     // Without `pwdLockout`, slapd still writes locks, but ignores them.
     let honours_locks = policy.in_force().is_none_or(|policy| policy.honours_locks)
-        || is_locked_by_hidden_default(visible.entry, &directory.policies);
+        || is_locked_by_hidden_default(visible.entry, &directory.policies)
+        || may_have_policy_of_early_lockout(visible.entry, directory);
     let lock_time = policy.in_force().and_then(|policy| policy.lock_time);
     let last_failure = facts.last_failure;
     Ok(EntryFacts {
@@ -63,6 +64,16 @@ fn is_locked_by_hidden_default(entry: &Entry, policies: &Policies) -> bool {
     policies.is_default_presumed
         && entry.text(POLICY_REFERENCE).is_none()
         && FailureLock::of(entry).is_some_and(|lock| lock.contradicts_lax_policies(policies))
+}
+
+/// Returns true if the hidden policy that has locked an account early may apply to this entry too.
+///
+/// The entry's lock must then count as enforced. Otherwise, the proxy would cache a correct password that slapd has
+/// rejected unchecked, and would still reject it after the unlock.
+fn may_have_policy_of_early_lockout(entry: &Entry, directory: &Directory) -> bool {
+    directory.has_early_lockout()
+        && !has_no_policy(entry, directory)
+        && entry.text(POLICY_REFERENCE).is_none_or(|dn| directory.policies.get(dn).is_none())
 }
 
 /// Returns true if a `no_policy` rule exempts the account.
@@ -92,13 +103,13 @@ fn lock(visible: VisibleEntry<'_>, lock_time: Option<Duration>, now: DirectoryTi
 /// slapd stores only the start of a lockout, and an entry does not name the default policy.
 pub(super) fn lock_end(
     visible: VisibleEntry<'_>,
-    reference: PolicyReference<'_>,
     policy: AppliedPolicy,
     directory: &Directory,
     now: DirectoryTime,
 ) -> LockEnd {
     let policies = &directory.policies;
-    if policies.observed_for(reference).is_some() || policy.read.is_some_and(|read| !read.honours_locks) {
+    if may_have_policy_of_early_lockout(visible.entry, directory) || policy.read.is_some_and(|read| !read.honours_locks)
+    {
         return LockEnd::Unknown;
     }
     let is_ambiguous = policy.read.is_none() && policies.configured.is_none();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_codec::name::FoldedName;
 
-use super::lockout::{AccountPolicy, Lockout, LockoutPolicy};
+use super::lockout::{AccountPolicy, Lockout};
 use super::time::DirectoryTime;
 
 /// A password policy as stored in the directory.
@@ -80,11 +80,6 @@ pub struct Policies {
     pub(super) last_change: PolicyChange,
     /// The lowest `pwdMaxFailure` without `pwdLockout`. slapd writes a lock at that count, but ignores it.
     pub(super) lowest_ignored_threshold: Option<u32>,
-    /// The policies inferred from lockouts that came after fewer failures than expected, by the folded DN of the policy
-    /// that the affected accounts name.
-    pub(super) observed: BTreeMap<Option<Vec<u8>>, Lockout>,
-    /// The thresholds that the early lockout of only one account suggests, with the same keys.
-    pub(super) suspected_thresholds: BTreeMap<Option<Vec<u8>>, u32>,
 }
 
 /// What an entry says about its policy.
@@ -174,35 +169,6 @@ impl Policies {
         reference.dn().map_or(self.configured.is_some() && !shows_lockout, |dn| self.get(dn).is_none())
     }
 
-    /// Assumes from now on that `policy` also applies to the accounts that name the policy `dn`, or none.
-    pub(super) fn lower(&mut self, dn: Option<&str>, policy: LockoutPolicy) {
-        let observed = self.observed.entry(dn.map(folded)).or_insert(Lockout::Never);
-        *observed = observed.strictest(Lockout::After(policy));
-    }
-
-    /// Like [`Self::lower`], but keeps the `expected` policy, and only suspects the lower threshold of `policy`.
-    pub(super) fn suspect(&mut self, dn: Option<&str>, policy: LockoutPolicy, expected: Option<LockoutPolicy>) {
-        /// For accounts whose known policy never locks. Throttling without any threshold would have no guess limit, and
-        /// an attacker could test passwords without end.
-        const LENIENT_THRESHOLD: u32 = 20;
-        let lenient = LockoutPolicy { max_failures: LENIENT_THRESHOLD.max(policy.max_failures), ..policy };
-        self.lower(dn, expected.unwrap_or(lenient));
-        let suspected = self.suspected_thresholds.entry(dn.map(folded)).or_insert(policy.max_failures);
-        *suspected = policy.max_failures.min(*suspected);
-    }
-
-    pub(super) fn suspected_threshold_for(&self, reference: PolicyReference<'_>) -> Option<u32> {
-        self.observed_for(reference)?;
-        self.suspected_thresholds.get(&reference.dn().map(folded)).copied()
-    }
-
-    pub(super) fn observed_for(&self, reference: PolicyReference<'_>) -> Option<Lockout> {
-        if self.observed.is_empty() || matches!(reference, PolicyReference::NoPolicy) {
-            return None;
-        }
-        self.observed.get(&reference.dn().map(folded)).copied()
-    }
-
     /// Returns the policy with this DN, if it could be read.
     pub fn get(&self, dn: &str) -> Option<PasswordPolicy> {
         *self.named.get(&folded(dn))?
@@ -215,9 +181,6 @@ impl Policies {
 
     /// Returns the longest time for which a policy locks. `None` if one locks permanently, or is not known.
     pub(super) fn longest_lock(&self) -> Option<Duration> {
-        if !self.observed.is_empty() {
-            return None;
-        }
         let mut all = self.named.values().copied().chain([self.read_default()]);
         all.try_fold(Duration::ZERO, |longest, policy| match policy? {
             PasswordPolicy { honours_locks: false, .. } => Some(longest),
@@ -229,7 +192,7 @@ impl Policies {
     pub(super) fn strictest(&self) -> Option<Lockout> {
         let named = self.named.values().flatten().filter(|_| !self.ignores_references).copied();
         let read = named.chain(self.read_default()).map(|policy| policy.lockout);
-        read.chain(self.configured).chain(self.observed.values().copied()).reduce(Lockout::strictest)
+        read.chain(self.configured).reduce(Lockout::strictest)
     }
 
     pub(super) fn has_named_that_tracks_passwords(&self) -> bool {
@@ -243,14 +206,6 @@ impl Policies {
     /// Returns the policy of an account. `strictest` is that of the last policy discovery, so that reading one account
     /// changes nothing for another.
     pub(super) fn applied(&self, reference: PolicyReference<'_>, strictest: Option<Lockout>) -> AppliedPolicy {
-        let stated = self.stated(reference, strictest);
-        let Some(observed) = self.observed_for(reference) else { return stated };
-        let lockout = stated.enforced.limits().map_or(observed, |policy| observed.strictest(Lockout::After(policy)));
-        AppliedPolicy { enforced: AccountPolicy::Assumed(lockout), read: None, ..stated }
-    }
-
-    /// Returns the policy of an account according to the directory and the configuration.
-    fn stated(&self, reference: PolicyReference<'_>, strictest: Option<Lockout>) -> AppliedPolicy {
         let own = |lockout, read| AppliedPolicy { enforced: AccountPolicy::Own(lockout), read, may_be_stricter: false };
         let read = |policy: PasswordPolicy| {
             own(self.configured.unwrap_or(Lockout::Never).strictest(policy.lockout), Some(policy))

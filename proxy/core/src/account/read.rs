@@ -255,7 +255,7 @@ pub fn reading(
         passes_through: directory.passes_through,
         lock,
         lock_end: match kind {
-            Kind::OpenLdap if lock.is_in_force() => openldap::lock_end(visible, reference, policy, directory, now),
+            Kind::OpenLdap if lock.is_in_force() => openldap::lock_end(visible, policy, directory, now),
             Kind::OpenLdap | Kind::DirectoryServer389 | Kind::FreeIpa | Kind::ActiveDirectory | Kind::OpenDj => {
                 LockEnd::Known
             }
@@ -266,7 +266,6 @@ pub fn reading(
         gap: gap.filter(|_| !is_exempt && status != AccountStatus::Disabled),
         stored_lock_time: visible.time(LOCKED_SINCE),
         early_lockout: early_lockout.flatten().map(Arc::new),
-        suspected_threshold: policies.suspected_threshold_for(reference),
         directory: kind,
         server: None,
         read_at: now,

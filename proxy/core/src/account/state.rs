@@ -83,8 +83,6 @@ pub struct AccountState {
     pub stored_lock_time: Option<DirectoryTime>,
     /// Set if the entry seems to have been locked sooner than `policy` allows.
     pub early_lockout: Option<Arc<EarlyLockout>>,
-    /// The failure count at which one other account was locked, although `policy` allows more.
-    pub suspected_threshold: Option<u32>,
     pub directory: Kind,
     /// The server's own name, for cases where several servers behind one address may each have their own failure count.
     pub server: Option<Arc<str>>,

@@ -62,7 +62,7 @@ impl Script for CoincidentalLock {
 }
 
 #[test]
-fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_does_not_keep_other_users_from_logging_in() {
+fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_costs_other_users_no_attempt() {
     let site = Site::start(|_| Settings::default());
     front::replace(&mut site.slapd.admin(), POLICY, &[("pwdMaxFailure", "9")]);
     let front = Front::before(site.slapd.endpoint(), Arc::new(CoincidentalLock(Mutex::new(site.slapd.admin()))));
@@ -81,7 +81,6 @@ fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_does_not_keep_other_user
 
     let two_typos = site.slapd.add_user("two-typos", "right");
     running.guess(&two_typos, 2);
-    assert_eq!(login(&proxy, &two_typos, "right"), INVALID_CREDENTIALS);
     assert_eq!(login(&proxy, &two_typos, "right"), SUCCESS);
 
     // A job sets the same password again, which makes it stale.
@@ -91,7 +90,7 @@ fn a_manual_lock_mistaken_for_a_lower_lockout_threshold_does_not_keep_other_user
     for typo in ["first", "second"] {
         assert_eq!(login(&proxy, &one_typo, typo), INVALID_CREDENTIALS);
     }
-    assert!((0..2).any(|_| login(&proxy, &one_typo, "right") == SUCCESS));
+    assert_eq!(login(&proxy, &one_typo, "right"), SUCCESS);
 }
 
 #[test]

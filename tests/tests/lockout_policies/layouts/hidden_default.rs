@@ -4,6 +4,7 @@ use bindproxy::codec::code::SUCCESS;
 use bindproxy_tests::front;
 use bindproxy_tests::request;
 use bindproxy_tests::slapd::{ADMIN, SUFFIX, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 
 use super::openldap::{POLICY, SECOND, Site, add_people};
 use super::{Expected, Layout};
@@ -29,15 +30,15 @@ fn with_lax_default(settings: impl FnOnce(&std::path::Path) -> Settings) -> Site
     site
 }
 
-fn locks_once(layout: &mut Layout<'_>, reason: &'static str) {
+fn locks_early(layout: &mut Layout<'_>, reason: &'static str) {
     layout.has_soft_lockout = true;
-    layout.expected = Expected::LocksOnce(reason);
+    layout.expected = Expected::LocksEarly(reason);
 }
 
 #[test]
 fn a_hidden_stricter_policy_is_reported_after_one_account_locks_earlier_than_expected() {
     let mut site = with_hidden_default(AFTER_TWENTY);
-    let running = site.play("hidden default", |it| locks_once(it, "EarlyLockout"));
+    let running = site.play("hidden default", |it| locks_early(it, "EarlyLockout"));
     site.slapd.reconfigure(&Settings::default());
     running.append_to_configuration("sources: [{cidr: 192.0.2.0/24, name: Office}]");
     running.wait_for_reason("Safe");
@@ -49,7 +50,7 @@ fn a_service_account_with_its_own_non_locking_policy_makes_init_warn_of_a_hidden
     front::replace(&mut site.slapd.admin(), &site.service_account, &[("pwdPolicySubentry", LAX)]);
     site.play("exemption", |it| {
         it.init_says = &["WARN", "unknown, because the directory hides a policy"];
-        locks_once(it, "PolicyUnreadable");
+        locks_early(it, "PolicyUnreadable");
     });
 }
 
@@ -57,7 +58,7 @@ fn a_service_account_with_its_own_non_locking_policy_makes_init_warn_of_a_hidden
 fn a_lockout_by_a_hidden_default_policy_is_reported_even_if_the_visible_policy_never_locks() {
     with_hidden_default(&[("pwdLockout", "FALSE"), ("pwdMaxFailure", "3")]).play("ignoring", |it| {
         it.init_says = &["no known policy locks accounts"];
-        locks_once(it, "EarlyLockout");
+        locks_early(it, "EarlyLockout");
     });
 }
 
@@ -73,7 +74,7 @@ fn status_says_why_soft_lockout_has_no_threshold() {
 }
 
 #[test]
-fn a_stricter_hidden_policy_in_a_second_database_is_detected() {
+fn an_early_lockout_in_a_second_database_throttles_no_user_until_the_lockout_policy_is_configured() {
     let strict = format!("cn=strict,{SECOND}");
     let site = with_lax_default(|folder| Settings {
         after_database: format!(
@@ -85,10 +86,26 @@ fn a_stricter_hidden_policy_in_a_second_database_is_detected() {
     });
     front::add(&mut site.slapd.admin(), SECOND, &[("objectClass", "organization")]);
     add_policy(&site.slapd, &strict, &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "3")]);
-    site.play("second database", |it| {
-        it.users = site.partners();
-        locks_once(it, "EarlyLockout");
+    let partners = site.partners();
+    let running = site.play("second database", |it| {
+        it.users = partners.clone();
+        locks_early(it, "EarlyLockout");
     });
+    let proxy = running.init.endpoint();
+    let [_, second, third] = &partners;
+    running.guess(second, 3);
+    assert!(site.slapd.locked(second), "as without the proxy");
+
+    let in_first_database = site.slapd.add_user("typos", "right");
+    running.guess(&in_first_database, 5);
+    assert_eq!(site.slapd.failures(&in_first_database), 5);
+    assert_eq!(login(&proxy, &in_first_database, "right"), SUCCESS);
+
+    running.append_to_configuration("lockoutPolicy: {maxFailures: 3, windowSeconds: 0, lockoutSeconds: 0}");
+    running.wait_for_reason("Safe");
+    running.guess(third, 12);
+    assert!(!site.slapd.locked(third));
+    assert_eq!(login(&proxy, third, "right"), SUCCESS);
 }
 
 fn play_remote(name: &'static str, front: Settings, remote: &Site, users: [String; 3]) {
@@ -96,7 +113,7 @@ fn play_remote(name: &'static str, front: Settings, remote: &Site, users: [Strin
     site.play(name, |it| {
         (it.directory, it.users) = (&remote.slapd, users);
         it.set_password = Box::new(|_, _| {});
-        locks_once(it, "EarlyLockout");
+        locks_early(it, "EarlyLockout");
     });
 }
 
@@ -127,6 +144,6 @@ fn init_warns_if_there_are_more_policies_than_one_search_returns() {
     add_policy(&site.slapd, POLICY, &[("pwdLockout", "TRUE"), ("pwdMaxFailure", "3")]);
     site.play("truncated", |it| {
         it.init_says = &["WARN", "a hidden policy may be stricter"];
-        locks_once(it, "HiddenPolicy");
+        locks_early(it, "HiddenPolicy");
     });
 }

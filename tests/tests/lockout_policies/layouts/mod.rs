@@ -60,8 +60,8 @@ enum Expected {
     Unconfirmed(&'static str),
     /// `/statusz` gives this reason for its lockout safety status once the users have logged in.
     Reason(&'static str),
-    /// Guesses lock one account. `/statusz` then gives this reason, and further guesses lock no other account.
-    LocksOnce(&'static str),
+    /// Guesses lock an account. `/statusz` then gives this reason, and `status` names the account and `lockoutPolicy`.
+    LocksEarly(&'static str),
 }
 
 struct Running {
@@ -142,7 +142,7 @@ impl Layout<'_> {
         }
         match self.expected {
             Expected::Reason(reason) => running.wait_for_reason(reason),
-            Expected::LocksOnce(reason) => self.confirm_single_lockout(&running, reason),
+            Expected::LocksEarly(reason) => self.confirm_early_lockout(&running, reason),
             Expected::Safe => {
                 self.confirm_guarantees(&front);
                 running.wait_for_reason("Safe");
@@ -160,8 +160,8 @@ impl Layout<'_> {
         running
     }
 
-    fn confirm_single_lockout(&self, running: &Running, reason: &str) {
-        let [first, second, _] = &self.users;
+    fn confirm_early_lockout(&self, running: &Running, reason: &str) {
+        let [first, _, _] = &self.users;
         running.guess(first, 3);
         assert!(self.directory.locked(first), "{}", self.name);
         running.guess(first, 12);
@@ -170,10 +170,8 @@ impl Layout<'_> {
         running.wait_for_reason(reason);
         let explanation: Value = serde_json::from_str(&running.init.ask(&["explain", first, "--output=json"])).unwrap();
         assert_eq!(explanation["directories"][0]["account"]["locked"], true, "{explanation}");
-
-        running.guess(second, 12);
-        assert!(!self.directory.locked(second), "{}", self.name);
-        assert_eq!(login(&running.init.endpoint(), second, "right"), SUCCESS);
+        let status = running.init.ask(&["status"]);
+        assert!(status.contains("set lockoutPolicy"), "{}:\n{status}", self.name);
     }
 
     /// Runs for longer than the proxy needs to confirm a gap in its protection, and longer than the initial TTL of a

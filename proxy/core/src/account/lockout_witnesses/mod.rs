@@ -1,5 +1,7 @@
-//! Records the accounts that were locked earlier than expected, and lowers the assumed thresholds once the evidence is
-//! complete.
+//! Records the accounts that were locked earlier than expected, and ends the safe verdict once the evidence is complete.
+//!
+//! An early lockout changes no threshold. It does not show which other accounts have the hidden policy, and it may be a
+//! manual lock during a failed bind, so a lower threshold would reject correct passwords that the directory accepts.
 
 #[cfg(test)]
 mod tests;
@@ -16,9 +18,6 @@ use super::time::DirectoryTime;
 use crate::time::ProcessTick;
 
 const MAX_WITNESSES: usize = 32;
-/// One account's early lockout is ignored below this number of failures. It may be a coincidence, and would make every
-/// user enter an unknown password twice after a single typo.
-const LOWEST_SUSPECTED_THRESHOLD: u32 = 3;
 
 /// The account state that was read before a rejected bind, from the same server.
 #[derive(Clone, Copy, Debug)]
@@ -84,8 +83,7 @@ impl EarlyLockouts {
         now: ProcessTick,
     ) -> bool {
         let Some(lockout) = &state.early_lockout else { return false };
-        let is_known = |it: &LockoutWitness| it.is_confirmed && it.dn == state.dn && it.lockout.covers(lockout);
-        if self.is_repeated(lockout) || self.0.iter().any(is_known) {
+        if self.0.iter().any(|it| it.is_confirmed && it.lockout.covers(lockout)) {
             return false;
         }
         let is_same =
@@ -110,12 +108,6 @@ impl EarlyLockouts {
         let has_evidence = witness.has_evidence();
         self.0.push(witness);
         has_evidence
-    }
-
-    /// Returns true if two different accounts are confirmed to have been locked at least as early as in this lockout.
-    fn is_repeated(&self, lockout: &EarlyLockout) -> bool {
-        let mut alike = self.0.iter().filter(|it| it.is_confirmed && it.lockout.covers(lockout));
-        alike.next().is_some_and(|first| alike.any(|it| it.dn != first.dn))
     }
 
     fn make_room(&mut self) -> bool {
@@ -156,9 +148,9 @@ impl EarlyLockouts {
         });
     }
 
-    /// Lowers the thresholds of a server whose policies have just been read, unless these explain the lockouts.
+    /// Notes the gap at a server whose policies have just been read, unless these explain the lockouts.
     ///
-    /// Unlocking the account does not restore the threshold, or the next account would be locked in the same way.
+    /// Unlocking the account does not close the gap, because the next account can be locked in the same way.
     pub fn apply(&mut self, server: &str, directory: &mut Directory) {
         self.0.retain_mut(|it| {
             let is_own = *it.server == *server;
@@ -172,18 +164,7 @@ impl EarlyLockouts {
             true
         });
         let unexplained = |it: &&LockoutWitness| it.is_confirmed && !it.lockout.is_explained_by(&directory.policies);
-        let witnesses: Vec<&LockoutWitness> = self.0.iter().filter(unexplained).collect();
-        for witness in witnesses {
-            let lockout = &witness.lockout;
-            // An administrator, a user, or another replica can set a lock while a bind fails. So one account only raises
-            // a suspicion, which costs a user no more than entering the password again.
-            if self.is_repeated(lockout) {
-                directory.policies.lower(lockout.policy_dn.as_deref(), lockout.policy);
-            } else if lockout.policy.max_failures >= LOWEST_SUSPECTED_THRESHOLD {
-                directory.policies.suspect(lockout.policy_dn.as_deref(), lockout.policy, lockout.expected);
-            } else {
-                continue;
-            }
+        if let Some(witness) = self.0.iter().find(unexplained) {
             directory.note_gap(UnprotectedReason::EarlyLockout, &witness.dn);
         }
     }

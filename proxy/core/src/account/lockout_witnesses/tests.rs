@@ -1,10 +1,8 @@
-use std::time::Duration;
-
 use bindproxy_codec::search::Entry;
 
 use super::*;
 use crate::account::early_lockout::LOCKED_SINCE;
-use crate::account::{Kind, default_policy, read};
+use crate::account::{Kind, Lock, LockEnd, default_policy, read};
 
 const CHANGED: &str = "20261217180000Z";
 const LOCKED: &str = "20261217190002Z";
@@ -44,44 +42,43 @@ fn note(lockouts: &mut EarlyLockouts, before: Option<&AccountState>, after: &Acc
     lockouts.note(&Arc::from("server"), after, before.map(BeforeRejection::of), ProcessTick(0));
 }
 
-/// Returns the lowered lockout threshold that the proxy assumes after it applies the observed early lockouts to this
-/// server's policies.
-fn lowered(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> Option<u32> {
+/// Applies the observed early lockouts to this server's policies, and returns true if they end the safe verdict.
+fn ends_verdict(lockouts: &mut EarlyLockouts, server: &str, mut directory: Directory) -> bool {
+    let policies = directory.policies.clone();
     lockouts.apply(server, &mut directory);
-    let assumed = directory.policies.strictest()?.policy()?.max_failures;
-    let threshold = state(&directory, &[], &[], &[]).suspected_threshold.unwrap_or(assumed);
-    directory.gaps.contains(&UnprotectedReason::EarlyLockout).then_some(threshold)
+    assert_eq!(directory.policies, policies, "an early lockout changes no policy");
+    directory.has_early_lockout()
 }
 
 #[test]
-fn the_assumed_lockout_threshold_is_lowered_only_if_a_forwarded_bind_alone_caused_an_early_lockout() {
+fn the_verdict_ends_only_if_a_forwarded_bind_alone_caused_an_early_lockout() {
     let lax = directory("TRUE", "9", CHANGED);
     let [exact, ignoring] = ["TRUE", "FALSE"].map(|locks| directory(locks, "3", CHANGED));
     for (why, directory, before, state, expected) in [
-        ("early", &lax, Some(2), locked(&lax, &SLOW), Some(3)),
-        ("not watched", &lax, None, locked(&lax, &SLOW), None),
-        ("replicated meanwhile", &lax, Some(1), locked(&lax, &SLOW), None),
-        ("manual, same second", &lax, Some(3), locked(&lax, &SLOW), None),
-        ("regular", &exact, Some(2), locked(&exact, &SLOW), None),
-        ("ignored", &ignoring, Some(2), locked(&ignoring, &SLOW), None),
-        ("names a readable policy", &lax, Some(2), state(&lax, &SLOW, &[LOCKED], &["cn=visible"]), None),
-        ("manual, later", &lax, Some(2), state(&lax, &SLOW, &["20261217190009Z"], &[]), None),
-        ("manual, permanent", &lax, Some(2), state(&lax, &SLOW, &["000001010000Z"], &[]), None),
+        ("early", &lax, Some(2), locked(&lax, &SLOW), true),
+        ("not watched", &lax, None, locked(&lax, &SLOW), false),
+        ("replicated meanwhile", &lax, Some(1), locked(&lax, &SLOW), false),
+        ("manual, same second", &lax, Some(3), locked(&lax, &SLOW), false),
+        ("regular", &exact, Some(2), locked(&exact, &SLOW), false),
+        ("ignored", &ignoring, Some(2), locked(&ignoring, &SLOW), false),
+        ("names a readable policy", &lax, Some(2), state(&lax, &SLOW, &[LOCKED], &["cn=visible"]), false),
+        ("manual, later", &lax, Some(2), state(&lax, &SLOW, &["20261217190009Z"], &[]), false),
+        ("manual, permanent", &lax, Some(2), state(&lax, &SLOW, &["000001010000Z"], &[]), false),
     ] {
         let mut lockouts = EarlyLockouts::default();
         let before = before.map(|failures| self::state(directory, &SLOW[..failures], &[], &[]));
         note(&mut lockouts, before.as_ref(), &state);
-        assert_eq!(lowered(&mut lockouts, "server", directory.clone()), expected, "{why}");
+        assert_eq!(ends_verdict(&mut lockouts, "server", directory.clone()), expected, "{why}");
     }
 }
 
 #[test]
 fn a_lock_that_the_entry_had_before_the_bind_is_not_an_early_lockout() {
     let ignoring = directory("FALSE", "9", CHANGED);
-    for (lock_before, expected) in [(LOCKED, None), ("20261217185000Z", Some(3))] {
+    for (lock_before, expected) in [(LOCKED, false), ("20261217185000Z", true)] {
         let mut lockouts = EarlyLockouts::default();
         note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[lock_before], &[])), &locked(&ignoring, &SLOW));
-        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), expected, "{lock_before}");
+        assert_eq!(ends_verdict(&mut lockouts, "server", ignoring.clone()), expected, "{lock_before}");
     }
 }
 
@@ -93,42 +90,35 @@ fn watch(lockouts: &mut EarlyLockouts, directory: &Directory, dn: &str, failures
 }
 
 #[test]
-fn an_assumed_threshold_is_lowered_to_two_only_after_two_early_lockouts_and_never_to_one() {
+fn an_early_lockout_needs_at_least_two_failures_however_many_accounts_are_locked() {
     let lax = directory("TRUE", "9", CHANGED);
-    for (failures, expected) in [(1, [None, None]), (2, [None, Some(2)]), (3, [Some(3), Some(3)])] {
+    for (failures, expected) in [(1, false), (2, true), (3, true)] {
         let mut lockouts = EarlyLockouts::default();
-        let thresholds = ["uid=alice", "uid=bob"].map(|dn| {
+        for dn in ["uid=alice", "uid=bob"] {
             watch(&mut lockouts, &lax, dn, failures);
-            lowered(&mut lockouts, "server", lax.clone())
-        });
-        assert_eq!(thresholds, expected, "{failures} failures");
+            assert_eq!(ends_verdict(&mut lockouts, "server", lax.clone()), expected, "{failures} failures");
+        }
     }
 }
 
 #[test]
-fn the_assumed_threshold_is_lowered_only_after_a_second_account_is_locked_earlier_than_expected() {
+fn a_policy_that_explains_only_one_of_two_early_lockouts_does_not_restore_the_verdict() {
     let lax = directory("TRUE", "9", CHANGED);
-    let thresholds = |lockouts: &mut EarlyLockouts| {
-        let mut directory = lax.clone();
-        lockouts.apply("server", &mut directory);
-        let state = state(&directory, &[], &[], &[]);
-        (state.policy.limits().unwrap().max_failures, state.suspected_threshold)
-    };
     let mut lockouts = EarlyLockouts::default();
-    watch(&mut lockouts, &lax, "uid=alice", 3);
-    assert_eq!(thresholds(&mut lockouts), (9, Some(3)));
-    note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], &[])), &locked(&lax, &BURST));
-    assert_eq!(thresholds(&mut lockouts), (9, Some(3)), "the same account again");
-    watch(&mut lockouts, &lax, "uid=bob", 3);
-    assert_eq!(thresholds(&mut lockouts), (3, None));
+    for (dn, failures) in [("uid=alice", 3), ("uid=bob", 2)] {
+        watch(&mut lockouts, &lax, dn, failures);
+        assert!(ends_verdict(&mut lockouts, "server", lax.clone()));
+    }
+    assert!(ends_verdict(&mut lockouts, "server", directory("TRUE", "3", CHANGED)));
+    assert!(!ends_verdict(&mut lockouts, "server", directory("TRUE", "2", CHANGED)));
 }
 
 #[test]
-fn the_failure_window_is_extended_only_after_a_second_account_is_locked_by_older_failures() {
-    let mut hourly = directory("TRUE", "9", CHANGED);
+fn a_lockout_by_failures_older_than_the_known_window_ends_the_verdict() {
+    let mut hourly = directory("TRUE", "3", CHANGED);
     let settings: [(&str, &[&str]); 4] = [
         ("pwdLockout", &["TRUE"]),
-        ("pwdMaxFailure", &["9"]),
+        ("pwdMaxFailure", &["3"]),
         ("pwdFailureCountInterval", &["3600"]),
         ("modifyTimestamp", &[CHANGED]),
     ];
@@ -136,42 +126,45 @@ fn the_failure_window_is_extended_only_after_a_second_account_is_locked_by_older
     default_policy::resolve(&mut hourly, &[]);
     let failures = ["20261216190000.100000Z", SLOW[1], SLOW[2]];
     let mut lockouts = EarlyLockouts::default();
-    let windows = ["uid=alice", "uid=bob"].map(|dn| {
-        let before = state(&hourly, &failures[..2], &[], &[]);
-        note(&mut lockouts, Some(&before), &AccountState { dn: dn.into(), ..locked(&hourly, &failures) });
-        let mut directory = hourly.clone();
-        lockouts.apply("server", &mut directory);
-        assert!(directory.gaps.contains(&UnprotectedReason::EarlyLockout));
-        state(&directory, &[], &[], &[]).policy.limits().unwrap().window
-    });
-    assert_eq!(windows, [Some(Duration::from_secs(3600)), None]);
+    note(&mut lockouts, Some(&state(&hourly, &failures[..2], &[], &[])), &locked(&hourly, &failures));
+    assert!(ends_verdict(&mut lockouts, "server", hourly));
 }
 
 #[test]
-fn an_early_lockout_lowers_the_threshold_at_all_servers_until_a_readable_policy_explains_it() {
+fn after_an_early_lockout_a_lock_counts_as_enforced_unless_the_account_names_a_readable_policy() {
+    let mut ignoring = directory("FALSE", "3", CHANGED);
+    assert_eq!(locked(&ignoring, &SLOW).lock, Lock::Open);
+    ignoring.note_gap(UnprotectedReason::EarlyLockout, "uid=bob");
+    let unnamed = locked(&ignoring, &SLOW);
+    assert_eq!((unnamed.lock, unnamed.lock_end), (Lock::Permanent, LockEnd::Unknown));
+    assert_eq!(state(&ignoring, &SLOW, &[LOCKED], &["cn=visible"]).lock, Lock::Open);
+}
+
+#[test]
+fn an_early_lockout_ends_the_verdict_at_all_servers_until_a_readable_policy_explains_it() {
     let lax = directory("TRUE", "9", CHANGED);
     let mut lockouts = EarlyLockouts::default();
     note(&mut lockouts, Some(&state(&lax, &["20261217185900.000000Z"], &[], &[])), &locked(&lax, &BURST));
-    assert_eq!(lowered(&mut lockouts, "server", lax.clone()), None, "the earlier failure was cleared");
+    assert!(!ends_verdict(&mut lockouts, "server", lax.clone()), "the earlier failure was cleared");
     note(&mut lockouts, Some(&state(&lax, &BURST[..2], &[], &[])), &locked(&lax, &BURST));
-    assert_eq!(["server", "replica"].map(|server| lowered(&mut lockouts, server, lax.clone())), [Some(3); 2]);
-    assert_eq!(lowered(&mut lockouts, "server", directory("TRUE", "3", CHANGED)), None);
-    assert_eq!(lowered(&mut lockouts, "server", lax), None);
+    assert_eq!(["server", "replica"].map(|server| ends_verdict(&mut lockouts, server, lax.clone())), [true; 2]);
+    assert!(!ends_verdict(&mut lockouts, "server", directory("TRUE", "3", CHANGED)));
+    assert!(!ends_verdict(&mut lockouts, "server", lax));
 }
 
 #[test]
-fn a_lockout_that_slapd_may_not_enforce_lowers_the_assumed_threshold_only_if_failures_stop_rising() {
+fn a_lockout_that_slapd_may_not_enforce_ends_the_verdict_only_if_failures_stop_rising() {
     let ignoring = directory("FALSE", "3", CHANGED);
     let after = locked(&ignoring, &SLOW);
     let late = DirectoryTime::from_generalized("20261217190003Z");
-    for (last_failure, expected) in [(after.last_failure, Some(3)), (late, None), (None, None)] {
+    for (last_failure, expected) in [(after.last_failure, true), (late, false), (None, false)] {
         let mut lockouts = EarlyLockouts::default();
         note(&mut lockouts, Some(&state(&ignoring, &SLOW[..2], &[], &[])), &after);
         assert!(!lockouts.is_pending("server"));
         note(&mut lockouts, Some(&after), &after);
-        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), None);
+        assert!(!ends_verdict(&mut lockouts, "server", ignoring.clone()));
         assert_eq!([9_000, 10_000].map(|now| lockouts.to_read_again("server", ProcessTick(now)).len()), [0, 1]);
         lockouts.note_second_read("server", "uid=alice", last_failure);
-        assert_eq!(lowered(&mut lockouts, "server", ignoring.clone()), expected);
+        assert_eq!(ends_verdict(&mut lockouts, "server", ignoring.clone()), expected);
     }
 }

@@ -174,7 +174,6 @@ impl ModelDirectory {
             gap: None,
             stored_lock_time: None,
             early_lockout: None,
-            suspected_threshold: None,
             directory: self.kind,
             server: None,
             passes_through: false,

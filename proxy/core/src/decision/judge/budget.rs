@@ -76,13 +76,6 @@ impl Budget<'_> {
         self.count.policy.budget(self.reserve)
     }
 
-    /// Returns true if the next failure reaches the suspected threshold, and this password has not been throttled yet.
-    pub(super) fn is_first_try_at_suspected_threshold(&self, password: PasswordTags) -> bool {
-        let Some(threshold) = self.count.state.and_then(|state| state.suspected_threshold) else { return false };
-        let spent = self.count.spent();
-        spent.saturating_add(1) >= threshold && !self.is_harmless(spent) && self.count.record.held(password).is_none()
-    }
-
     pub(super) fn left(&self) -> AttemptsLeft {
         let spent = self.count.spent();
         if self.is_harmless(spent) || spent.saturating_add(1) < self.size() || self.leaves_attempt_of_change(spent) {

@@ -113,19 +113,6 @@ pub(super) fn classify(evidence: &Evidence<'_>) -> PasswordClass {
 
 /// Decides whether a password of this class is forwarded. `source` stands for the client's address.
 pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
-    match (rule_by_policy(class, evidence, source, guard), class, guard) {
-        // Another account was locked at the next failure count. If that was a coincidence, the user loses one try. If a
-        // hidden policy did it, an attacker who sends each guess once locks no further account.
-        (Ruling::Send, PasswordClass::Stale | PasswordClass::Unknown, Guard::SoftLockout(budget))
-            if budget.is_first_try_at_suspected_threshold(evidence.password) =>
-        {
-            Ruling::Refuse(Reason::NotRepeated)
-        }
-        (ruling, _, _) => ruling,
-    }
-}
-
-fn rule_by_policy(class: PasswordClass, evidence: &Evidence<'_>, source: SourceTag, guard: &Guard<'_>) -> Ruling {
     let send_if = |is_sent, otherwise| if is_sent { Ruling::Send } else { Ruling::Refuse(otherwise) };
     let password = evidence.password;
     match (class, guard) {
