@@ -13,19 +13,14 @@ use super::inquiry::Inquiry;
 use crate::codec::search::{Entry, Filter, Search, names};
 
 impl Inquiry<'_> {
-    /// Finds out whether the server generates `pwdPolicySubentry` values, and for how many accounts. `search` has found
-    /// the `sample`.
+    /// Finds out whether the server generates `pwdPolicySubentry` values. `search` has found the `sample`.
     pub(super) async fn probe_references(&mut self, search: &Search, sample: &[Entry]) -> Result<(), ReadError> {
         if !self.directory.kind.may_hide_default_policy() {
             return Ok(());
         }
         let attribute = read::reference(self.directory.kind);
-        let policies = &mut Arc::make_mut(&mut self.directory).policies;
-        for entry in sample {
-            policies.count_sampled(entry.text(attribute).is_some());
-        }
         let has_reference = sample.iter().any(|entry| entry.text(attribute).is_some());
-        if policies.generates_references() || !has_reference || !self.has_time_to_spare() {
+        if self.directory.policies.generates_references() || !has_reference || !self.has_time_to_spare() {
             return Ok(());
         }
         let filter = Filter::all([search.filter.clone(), !Filter::present(attribute)]);

@@ -76,10 +76,8 @@ fn may_have_policy_of_early_lockout(entry: &Entry, directory: &Directory) -> boo
         && entry.text(POLICY_REFERENCE).is_none_or(|dn| directory.policies.get(dn).is_none())
 }
 
-/// Returns true if a `no_policy` rule exempts the account.
-///
-/// The server also names no policy for an account in another directory, or for one without a local password. If that
-/// account were treated as exempt, guesses could lock it there.
+/// Returns true if the server applies no policy to the account, because of a `no_policy` rule or because the account has
+/// no local password. Another directory may still lock it.
 pub(super) fn has_no_policy(entry: &Entry, directory: &Directory) -> bool {
     directory.policies.generates_references
         && !directory.passes_through

@@ -75,8 +75,6 @@ pub struct Policies {
     /// True if the server names the policy of each account that has one, even if the entry stores no
     /// `pwdPolicySubentry`.
     pub(super) generates_references: bool,
-    /// The number of sampled accounts that name a policy, minus the number that name none.
-    pub(super) lead_of_references: i32,
     pub(super) last_change: PolicyChange,
     /// The lowest `pwdMaxFailure` without `pwdLockout`. slapd writes a lock at that count, but ignores it.
     pub(super) lowest_ignored_threshold: Option<u32>,
@@ -159,10 +157,6 @@ impl Policies {
         self.generates_references
     }
 
-    pub fn count_sampled(&mut self, names_policy: bool) {
-        self.lead_of_references += if names_policy { 1 } else { -1 };
-    }
-
     /// Returns true if the policy of an account with this reference is none of the policies that were read.
     pub(super) fn is_known_to_be_hidden(&self, reference: PolicyReference<'_>) -> bool {
         let shows_lockout = self.named.values().flatten().any(|policy| policy.lockout != Lockout::Never);
@@ -231,10 +225,9 @@ impl Policies {
             (PolicyReference::Generated(dn), _, configured) => {
                 self.get(dn).map_or(configured.map_or(assumed, |configured| own(configured, None)), read)
             }
-            // If most accounts have no policy, they were not exempted on purpose, and the configured policy describes
-            // their password backend.
-            (PolicyReference::NoPolicy, _, Some(configured)) if self.lead_of_references < 0 => own(configured, None),
-            (PolicyReference::NoPolicy, _, _) => named(Lockout::Never.into()),
+            // An account that a `no_policy` rule exempts looks the same as one whose password another directory checks,
+            // as with `remoteauth`. If it were exempt from the configured policy, guesses could lock it there.
+            (PolicyReference::NoPolicy, _, _) => read(Lockout::Never.into()),
             (PolicyReference::Default, DefaultPolicy::Read(policy), _) => read(policy),
             (
                 PolicyReference::Default,
@@ -316,6 +309,16 @@ mod tests {
             );
         }
         assert_eq!(Policies::default().applied(PolicyReference::Default, None).enforced, AccountPolicy::Unknown);
+    }
+
+    #[test]
+    fn an_account_without_a_policy_gets_the_configured_policy_or_else_never_locks() {
+        for (configured, expected) in [(Some(after(5)), after(5)), (None, Lockout::Never)] {
+            let default_policy = DefaultPolicy::Read(after(3).into());
+            let policies = Policies { configured, default_policy, ..Policies::default() };
+            let applied = policies.applied(PolicyReference::NoPolicy, policies.strictest());
+            assert_eq!(applied.enforced, AccountPolicy::Own(expected));
+        }
     }
 
     #[test]

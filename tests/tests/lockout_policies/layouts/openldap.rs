@@ -164,7 +164,7 @@ fn a_service_account_password_that_expires_soon_causes_a_warning() {
 }
 
 /// Starts a server that passes the binds of three users to `backend`.
-fn with_remoteauth(backend: &Slapd) -> Site {
+pub(super) fn with_remoteauth(backend: &Slapd) -> Site {
     let after_database = format!(
         "overlay remoteauth\nremoteauth_dn_attribute seeAlso\nremoteauth_domain_attribute o\n\
          remoteauth_default_domain corp\nremoteauth_mapping corp {}\nremoteauth_tls starttls=no",
