@@ -68,6 +68,7 @@ mod spraying;
 mod stale_password;
 mod state_file;
 mod stolen_backup;
+mod system_store;
 mod throttled_reports;
 mod transaction;
 mod transparent;
