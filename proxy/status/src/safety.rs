@@ -15,7 +15,7 @@ pub enum Safety {
     /// No policy that is configured or can be read locks an account.
     NoLockout,
     /// One old password costs `failures` of the `max_failures` that lock an account. An account stays unlocked with up
-    /// to `old_passwords` different old passwords on the user's devices.
+    /// to `old_passwords` different old passwords on the user's devices, including the proxy's retries of them.
     Safe { failures: u32, max_failures: u32, old_passwords: u32 },
     /// One old password is enough to lock the account. `failures` is `None` if the failures accumulate without limit,
     /// because the proxy lets the password through again before the directory has forgotten the last failure.
@@ -129,10 +129,12 @@ impl fmt::Display for Safety {
             Self::Safe { failures, max_failures, old_passwords } => {
                 let cost = counted(failures);
                 let old = if old_passwords == 1 { "old password" } else { "old passwords" };
+                let has_spare_failure = failures == 1 && old_passwords.saturating_add(1) < max_failures;
+                let retry = if has_spare_failure { " and one retry" } else { "" };
                 write!(
                     f,
                     "an old password causes {cost} and the lockout threshold is {max_failures}, so an account \
-                     tolerates up to {old_passwords} {old}"
+                     tolerates up to {old_passwords} {old}{retry}"
                 )
             }
             Self::ThresholdTooLow { failures: Some(failures), max_failures } => write!(

@@ -46,6 +46,8 @@ pub(super) struct Account {
     pub(super) password: u32,
     /// When the password was set. A replica learns it later, but with the same time.
     changed: Option<Tick>,
+    /// When another attribute of the entry was last modified.
+    edited: Option<Tick>,
     failures: Vec<Tick>,
     locked_at: Option<Tick>,
 }
@@ -61,7 +63,7 @@ const LOCKED: &str = "80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityC
 
 impl Directory {
     pub(super) fn new(settings: Settings, accounts: usize) -> Self {
-        let account = Account { password: 0, changed: None, failures: Vec::new(), locked_at: None };
+        let account = Account { password: 0, changed: None, edited: None, failures: Vec::new(), locked_at: None };
         Self { settings, accounts: vec![account; accounts], locks: 0 }
     }
 
@@ -147,7 +149,17 @@ impl Directory {
         let account = &mut self.accounts[name];
         let failures =
             if keeps && account.locked_at.is_none() { std::mem::take(&mut account.failures) } else { vec![] };
-        *account = Account { password, changed: Some(changed), failures, locked_at: None };
+        *account = Account { password, changed: Some(changed), edited: None, failures, locked_at: None };
+    }
+
+    /// Modifies an attribute that has nothing to do with the password.
+    pub(super) fn edit(&mut self, name: usize, now: Tick) {
+        self.accounts[name].edited = Some(now);
+    }
+
+    /// Returns true if the entry shows a modification since `time`.
+    pub(super) fn shows_edit_since(&self, name: usize, time: Tick) -> bool {
+        matches!(self.settings.kind, Kind::OpenLdap { .. }) && self.accounts[name].edited >= Some(time)
     }
 
     pub(super) fn unlock(&mut self, name: usize) {
@@ -164,7 +176,7 @@ impl Directory {
     }
 
     /// Returns what the proxy finds out about a directory before it reads accounts.
-    fn description(&self) -> account::Directory {
+    pub(super) fn description(&self) -> account::Directory {
         let Settings { kind, threshold, lock } = self.settings;
         let (kind, window) = match kind {
             Kind::OpenLdap { window } => (account::Kind::OpenLdap, window),
@@ -179,7 +191,7 @@ impl Directory {
     }
 
     fn attributes(&self, name: usize, now: Tick) -> Vec<(String, Vec<Vec<u8>>)> {
-        let Account { password: _, changed, failures, locked_at } = &self.accounts[name];
+        let Account { password: _, changed, edited, failures, locked_at } = &self.accounts[name];
         let id = format!("account {name}");
         let count = failures.len().to_string();
         let last = failures.last().copied();
@@ -191,6 +203,7 @@ impl Directory {
                     one("entryUUID", Some(id)),
                     one("pwdChangedTime", changed.map(|at| generalized(at, false))),
                     one("pwdAccountLockedTime", locked_at.map(|at| generalized(at, false))),
+                    one("modifyTimestamp", edited.map(|at| generalized(at, false))),
                     Some(("pwdFailureTime".to_owned(), all)),
                 ]
             }

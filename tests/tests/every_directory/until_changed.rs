@@ -99,11 +99,6 @@ mod slow {
         let dn = account("stale-for-good");
         let front = reading.proxy.endpoint();
         assert_eq!(login(&front, dn, "stale"), 49);
-        assert_eq!(directory.failures(dn), 1);
-        // A successful login shows that the account works. Without one, the proxy would forward the stale password once
-        // more.
-        sleep(Duration::from_millis(10));
-        assert_eq!(login(&front, dn, "right-anew"), 0);
         println!("{}", reading.explain(dn));
         let watch = Stopwatch::start();
         let mut attempts = 1;
@@ -113,8 +108,8 @@ mod slow {
             sleep(Duration::from_millis(300));
         }
         println!("{attempts} attempts");
-        assert_eq!(directory.binds(dn), 2, "the login, and one bind for {attempts} attempts");
-        assert_eq!(directory.failures(dn), 0);
+        assert_eq!(directory.binds(dn), 1, "one bind for {attempts} attempts");
+        assert_eq!(directory.failures(dn), 1);
         assert_eq!(login(&front, dn, "right-anew"), 0);
     }
 }

@@ -31,23 +31,22 @@ const PASSWORD: &str = "reader-password";
 const SOFT_LOCKOUT: (&str, &str) = ("softLockout", "reserve: 2");
 const PATIENT: (&str, &str) = ("upstreamPolicy", proxy::PATIENT);
 const UNREADABLE: &str = "the directory does not show its lockout policy";
-/// The lockout threshold (0: no lockout), the observation window in seconds (0: until a success), and the expected
-/// result.
-const POLICIES: [(u32, u32, &str); 3] = [
-    (
-        5,
-        1800,
-        "an old password causes 1 failure and the lockout threshold is 5, so an account tolerates up to 4 old \
-        passwords",
-    ),
-    (
-        3,
-        0,
-        "an old password causes 1 failure and the lockout threshold is 3, so an account tolerates up to 2 old \
-        passwords",
-    ),
-    (0, 0, "no known lockout policy locks an account"),
-];
+/// The lockout threshold (0: no lockout), and the observation window in seconds (0: until a success).
+const POLICIES: [(u32, u32); 3] = [(5, 1800), (3, 0), (0, 0)];
+
+/// Returns each of the [`POLICIES`] with its verdict, given what an account tolerates under those that lock.
+fn verdicts(tolerated: [&str; 2]) -> impl Iterator<Item = (u32, u32, String)> {
+    POLICIES.into_iter().enumerate().map(move |(index, (failures, window))| {
+        let verdict = match tolerated.get(index) {
+            Some(tolerated) => format!(
+                "an old password causes 1 failure and the lockout threshold is {failures}, so an account tolerates up \
+                 to {tolerated}\n"
+            ),
+            None => "no known lockout policy locks an account".to_owned(),
+        };
+        (failures, window, verdict)
+    })
+}
 
 /// Returns what `check --connect` says with this service account.
 fn check(directory: &dyn TestDirectory, service_account: &str, password: &str) -> String {
@@ -84,14 +83,14 @@ fn check_predicts_lockouts_from_the_policy_of_openldap() {
     const POLICY: &str = "cn=default,ou=policies,dc=example,dc=org";
     let slapd = Slapd::start(&Settings::default());
     add_account(&slapd);
-    for (failures, window, expected) in POLICIES {
+    for (failures, window, expected) in verdicts(["3 old passwords and one retry", "1 old password and one retry"]) {
         let attributes = [
             ("pwdMaxFailure", failures.to_string()),
             ("pwdFailureCountInterval", window.to_string()),
             ("pwdLockout", if failures > 0 { "TRUE" } else { "FALSE" }.to_owned()),
         ];
         set(&slapd, POLICY, &attributes);
-        expect(&slapd, "", "", expected);
+        expect(&slapd, "", "", &expected);
     }
     let access = vec![format!("to dn.base={POLICY} by * none"), "to * by * read".to_owned()];
     let closed = Slapd::start(&Settings { access, ..Settings::default() });
@@ -103,7 +102,7 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
     let directory = DirectoryServer389::shared();
     let _turn = TURN_AT_389.lock();
     add_account(directory);
-    for (failures, window, expected) in POLICIES {
+    for (failures, window, expected) in verdicts(["3 old passwords and one retry", "2 old passwords"]) {
         let attributes = [
             ("passwordMaxFailure", failures.max(1).to_string()),
             // 389 DS always expires failures after some time.
@@ -111,7 +110,7 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
             ("passwordLockout", if failures > 0 { "on" } else { "off" }.to_owned()),
         ];
         set(directory, "cn=config", &attributes);
-        expect(directory, MANAGER, MANAGER_PASSWORD, expected);
+        expect(directory, MANAGER, MANAGER_PASSWORD, &expected);
     }
     let service_account = directory.add_user("reader", "reader-password");
     let rule = grant::rule(Kind::DirectoryServer389, &grant::Grantee::usual(&service_account));
@@ -123,10 +122,10 @@ fn check_predicts_lockouts_from_the_policy_of_389_ds() {
 fn check_predicts_lockouts_from_the_policy_of_samba() {
     let samba = Samba::shared();
     let _turn = TURN_AT_SAMBA.lock();
-    for (failures, window, expected) in POLICIES {
+    for (failures, window, expected) in verdicts(["4 old passwords", "1 old password and one retry"]) {
         let interval = format!("-{}", u64::from(window) * 10_000_000);
         let attributes = [("lockoutThreshold", failures.to_string()), ("lockOutObservationWindow", interval)];
         set(samba, DOMAIN, &attributes);
-        expect(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, expected);
+        expect(samba, ADMINISTRATOR, ADMINISTRATOR_PASSWORD, &expected);
     }
 }

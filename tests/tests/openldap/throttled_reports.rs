@@ -236,13 +236,9 @@ mod slow {
         assert_eq!(bind(&short, MAIL, "old"), 49);
         wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
         sleep(PAUSE);
-        // The password has never succeeded, so the proxy forwards it once more after its TTL.
-        assert_eq!((told(&short).0, bind(&short, MAIL, "old")), (false, 49));
-        wait::until_true("the TTL to end", PATIENCE, || explain(&short)["entries"][0]["remainingSeconds"] == 0);
-        sleep(PAUSE);
         let (is_refused, next) = told(&short);
         assert!(is_refused && next.starts_with("the cache rejects 1 incorrect password"), "{next}");
-        assert_eq!((bind(&short, MAIL, "old"), slapd.failures(&Slapd::dn("alice"))), (49, 2));
+        assert_eq!((bind(&short, MAIL, "old"), slapd.failures(&Slapd::dn("alice"))), (49, 1));
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Simulates cluster members that read account state from the directory.
 
-use bindproxy_tests::simulation::accounts::{Fault, run, run_without_limit};
+use bindproxy_tests::simulation::accounts::{Fault, run, run_with_old_passwords, run_without_limit};
 use bindproxy_tests::simulation::{Report, Violation};
 
-use super::{EVENTFUL_SEEDS, run_first_seeds};
+use super::{EVENTFUL_SEEDS, run_chosen_seeds_or, run_first_seeds};
 
 /// Asserts that the simulation runs contained the events of interest, because they would otherwise prove nothing.
 fn is_eventful(sum: &Report) {
@@ -26,6 +26,12 @@ fn is_eventful(sum: &Report) {
 #[test]
 fn promises_hold_with_account_state_for_every_seed_of_the_lockout_protection_simulation() {
     is_eventful(&run_first_seeds(|seed| run(seed, None)));
+}
+
+#[test]
+fn as_many_old_passwords_as_the_verdict_tolerates_never_lock_an_account() {
+    let sum = run_chosen_seeds_or(0..200, run_with_old_passwords);
+    assert!(sum.cached > sum.seeds && sum.received > sum.seeds, "{sum:?}");
 }
 
 /// The first seed that detects `Fault::EveryRefusalLooksCounted`.

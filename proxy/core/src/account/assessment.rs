@@ -7,7 +7,7 @@ use bindproxy_status::{Safety, UnprotectedReason};
 
 use super::directory::Directory;
 use super::lockout::Lockout;
-use super::safety::{self, TtlRange};
+use super::safety::{self, Retries, TtlRange};
 
 /// The options that decide how accounts are protected.
 #[derive(Clone, Copy, Debug)]
@@ -89,9 +89,7 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
         (Some(lockout), _) if options.in_shadow && (lockout != Lockout::Never || has_locked) => Safety::Shadow,
         (Some(lockout), Some(gap)) if lockout != Lockout::Never || hides_policy => unprotected(gap),
         _ if too_many_logins => unprotected(UnprotectedReason::TooManyLogins),
-        (Some(lockout), _) => {
-            safety::of(lockout, (!readable.is_some_and(Directory::is_tracked)).then_some(options.ttls))
-        }
+        (Some(lockout), _) => safety::of(lockout, retries(options, readable)),
         (None, _) if options.reads_accounts => Safety::PolicyUnreadable,
         (None, _) => Safety::NotAsked,
     };
@@ -111,6 +109,14 @@ fn of_server(options: &Options<'_>, directory: Option<&Directory>, observed: Obs
             unprotected(UnprotectedReason::OtherDomains)
         }
         _ => predicted,
+    }
+}
+
+fn retries(options: &Options<'_>, readable: Option<&Directory>) -> Retries {
+    match readable.filter(|directory| directory.is_tracked()) {
+        None => Retries::AfterTtl(options.ttls),
+        Some(_) if options.soft_lockout.is_some() => Retries::WithinBudget,
+        Some(directory) => Retries::Limited(directory.kind),
     }
 }
 

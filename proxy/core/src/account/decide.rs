@@ -53,7 +53,7 @@ pub struct CurrentVersion {
 
 /// Even if the account shows no password change, a known-bad password is retried after this time. The password may be
 /// stored where no attribute shows its change, and a correct password would otherwise be rejected forever.
-const MAX_FAILURE_AGE: Duration = Duration::from_secs(86_400);
+pub(crate) const MAX_FAILURE_AGE: Duration = Duration::from_secs(86_400);
 
 /// These bits are set in a stored password version to mark a failure that is valid for at most its TTL.
 const FOR_TTL_BITS: u64 = 0xFFFF << 48;

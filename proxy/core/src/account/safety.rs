@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bindproxy_status::Safety;
 
+use super::decide::MAX_FAILURE_AGE;
 use super::kind::Kind;
 use super::lockout::{Lockout, LockoutPolicy};
 
@@ -15,20 +16,47 @@ pub struct TtlRange {
     pub max_ttl: Duration,
 }
 
-/// Calculates the effect of one device that keeps sending an old password. `ttls` is `None` if failures are cached
-/// until the account changes.
-pub fn of(lockout: Lockout, ttls: Option<TtlRange>) -> Safety {
+/// The most failures that the retries of all old passwords may add to an account's failure count.
+pub(crate) const SPARE_FAILURES: u32 = 1;
+
+/// What decides when an old password is forwarded again.
+#[derive(Clone, Copy, Debug)]
+pub enum Retries {
+    /// The state of the account is not used, so the password is forwarded after each TTL.
+    AfterTtl(TtlRange),
+    /// Retries add no more than the [`spare_failures`] of this directory type.
+    Limited(Kind),
+    /// Soft lockout forwards no failure that locks the account.
+    WithinBudget,
+}
+
+/// Returns how many failures the retries of old passwords may add to an account's failure count.
+///
+/// Each spare failure is one old password less that the account tolerates. So there is one only if the directory can
+/// reject a correct password like an incorrect one, or if the retry would otherwise wait for more than a day.
+pub fn spare_failures(policy: &LockoutPolicy, kind: Kind) -> u32 {
+    let may_reject_correct_password = kind.hides_backend_outages() && policy.max_failures > 3;
+    let outlasts_cache = counts_after(policy, MAX_FAILURE_AGE) && policy.max_failures > 2;
+    if may_reject_correct_password || outlasts_cache { SPARE_FAILURES } else { 0 }
+}
+
+/// Calculates the effect of devices that keep sending old passwords.
+pub fn of(lockout: Lockout, retries: Retries) -> Safety {
     let Lockout::After(policy) = lockout else { return Safety::NoLockout };
     let max_failures = policy.max_failures;
     // Without account state, the password that last worked for the user fails twice before it is cached for a full TTL.
     // An account has only one such password.
-    let (each, extra) = match ttls {
-        None => (Some(1), 0),
-        Some(ttls) => (ttls.failures_that_add_up(&policy), u32::from(counts_after(&policy, ttls.first_ttl))),
+    let (each, extra, spare) = match retries {
+        Retries::AfterTtl(ttls) => {
+            (ttls.failures_that_add_up(&policy), u32::from(counts_after(&policy, ttls.first_ttl)), 0)
+        }
+        Retries::Limited(kind) => (Some(1), 0, spare_failures(&policy, kind)),
+        Retries::WithinBudget => (Some(1), 0, 0),
     };
     match each {
         Some(each) if each + extra < max_failures => {
-            Safety::Safe { failures: each + extra, max_failures, old_passwords: (max_failures - 1 - extra) / each }
+            let old_passwords = (max_failures - 1 - extra - spare) / each;
+            Safety::Safe { failures: each + extra, max_failures, old_passwords }
         }
         Some(_) | None => Safety::ThresholdTooLow { failures: each.map(|each| each + extra), max_failures },
     }
@@ -110,7 +138,24 @@ mod tests {
             let policy = LockoutPolicy { max_failures, window, lockout: None };
             let time = DEFAULT.time_until_lockout(&policy, kind);
             assert_eq!(time, expected.map(Duration::from_secs), "{policy:?} {kind:?}");
-            assert!(time.is_none() || !of(Lockout::After(policy), Some(DEFAULT)).is_safe(), "{policy:?}");
+            assert!(time.is_none() || !of(Lockout::After(policy), Retries::AfterTtl(DEFAULT)).is_safe(), "{policy:?}");
+        }
+    }
+
+    #[test]
+    fn an_account_tolerates_one_old_password_less_where_a_retry_can_add_a_failure() {
+        for (max_failures, window, kind, tolerated) in [
+            (5, 1800, Kind::OpenLdap, "3 old passwords and one retry"),
+            (5, 1800, Kind::ActiveDirectory, "4 old passwords"),
+            (5, 0, Kind::FreeIpa, "3 old passwords and one retry"),
+            (3, 600, Kind::DirectoryServer389, "2 old passwords"),
+            (3, 0, Kind::OpenLdap, "1 old password and one retry"),
+            (2, 0, Kind::OpenLdap, "1 old password"),
+        ] {
+            let window = some_unless_zero(Duration::from_secs(window));
+            let policy = LockoutPolicy { max_failures, window, lockout: None };
+            let text = of(Lockout::After(policy), Retries::Limited(kind)).to_string();
+            assert!(text.ends_with(&format!("tolerates up to {tolerated}")), "{kind:?}: {text}");
         }
     }
 
@@ -120,52 +165,57 @@ mod tests {
             let window = some_unless_zero(Duration::from_secs(window));
             Lockout::After(LockoutPolicy { max_failures, window, lockout: None })
         };
-        for (lockout, ttls, reason, text) in [
+        for (lockout, retries, reason, text) in [
             (
                 policy(5, 1800),
-                None,
+                Retries::WithinBudget,
                 "Safe",
                 "an old password causes 1 failure and the lockout threshold is 5, so an account tolerates up to 4 old \
                  passwords",
             ),
             (
                 policy(3, 0),
-                None,
+                Retries::WithinBudget,
                 "Safe",
                 "an old password causes 1 failure and the lockout threshold is 3, so an account tolerates up to 2 old \
                  passwords",
             ),
             (
                 policy(1, 0),
-                None,
+                Retries::WithinBudget,
                 "ThresholdTooLow",
                 "one old password causes 1 failure and the lockout threshold is 1;",
             ),
             // The failures occur after 0 and 10 seconds, and after 15 and 45 minutes. The next one comes an hour later.
             (
                 policy(5, 1800),
-                Some(DEFAULT),
+                Retries::AfterTtl(DEFAULT),
                 "Safe",
                 "an old password causes 4 failures and the lockout threshold is 5, so an account tolerates up to 1 \
                  old password",
             ),
             (
                 policy(3, 1800),
-                Some(DEFAULT),
+                Retries::AfterTtl(DEFAULT),
                 "ThresholdTooLow",
                 "one old password causes 4 failures and the lockout threshold is 3;",
             ),
             (
                 policy(5, 0),
-                Some(DEFAULT),
+                Retries::AfterTtl(DEFAULT),
                 "ThresholdTooLow",
                 "the failures of one old password add up to the lockout threshold of 5;",
             ),
-            (policy(9, 86_400), Some(DEFAULT), "ThresholdTooLow", "the failures of one old password add up"),
-            (Lockout::Never, Some(DEFAULT), "NoLockout", "no known lockout policy locks an account"),
+            (
+                policy(9, 86_400),
+                Retries::AfterTtl(DEFAULT),
+                "ThresholdTooLow",
+                "the failures of one old password add up",
+            ),
+            (Lockout::Never, Retries::AfterTtl(DEFAULT), "NoLockout", "no known lockout policy locks an account"),
         ] {
-            let safety = of(lockout, ttls);
-            assert_eq!(safety.reason(), reason, "{lockout:?} {ttls:?}");
+            let safety = of(lockout, retries);
+            assert_eq!(safety.reason(), reason, "{lockout:?} {retries:?}");
             assert!(safety.to_string().starts_with(text), "{safety}");
             assert_eq!(safety.is_safe(), matches!(reason, "Safe" | "NoLockout"));
         }

@@ -10,6 +10,7 @@ use super::key::{Credential, NameKey};
 use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, Record, RecordKey};
 use super::rules::VerdictClass;
 use super::verdict::Verdict;
+use crate::account::decide::{MAX_FAILURE_AGE, for_ttl};
 use crate::account::{AccountState, PasswordVersion};
 use crate::time::Tick;
 
@@ -95,6 +96,22 @@ impl<W> BindCache<W> {
         let (expires, level, verdict) = (failed.until, failed.level, Arc::clone(verdict));
         self.merge(&Fact::Failure(FailureFact { name, digest, stamp, expires, level, password_version, verdict }), now)
             .effects
+    }
+
+    /// Keeps the name's expired failure for as long as a device sends its password, by renewing it once a day.
+    /// Otherwise, a throttled password would be unknown again after a few days, and add another failure each time.
+    #[must_use = "effects must be published"]
+    pub(crate) fn keep_ended_failure(
+        &self,
+        &Credential { name, digest, previous: _, legacy: _ }: &Credential,
+        current: PasswordVersion,
+        now: Tick,
+    ) -> Option<StoreEffect> {
+        let failure = self.failure(&name, &digest, now).filter(|it| now.since(it.stamp.at()) >= MAX_FAILURE_AGE)?;
+        let stamp = Stamp::new(now, self.origin());
+        let renewed = FailureFact { stamp, expires: now, password_version: Some(for_ttl(current)), ..failure };
+        let fact = Fact::Failure(renewed);
+        self.merge(&fact, now).changed.then(|| StoreEffect::Derived(Box::new(fact)))
     }
 
     /// Returns an answer that a directory has really given to an incorrect password: the latest one for this name, or

@@ -149,6 +149,9 @@ impl<W> BindCache<W> {
             version => version,
         };
         let may_be_locked = retention == Retention::AsIfUnknown;
+        // With account state, a password that was not known-good may get only one retry. It must not be used up after
+        // `firstTTLSeconds`, while the outage goes on.
+        let is_suspect = is_suspect && password_version.is_none();
         let wrong = NewFailure { verdict, short, is_suspect, may_be_locked, password_version, stamp, ttls };
         let inherited = previous.map_or_else(FromPreviousKey::default, |(name, digest)| {
             self.shards.lock(&name).take_from_previous_key(&name, &digest, lease.sent_at, &wrong, now)

@@ -134,6 +134,11 @@ impl<W> Shards<W> {
         self.lock(name).names.good_until(name, digest)
     }
 
+    /// Returns true if the name's last login used this password, and it has failed since.
+    pub(crate) fn was_last_good(&self, credential: &Credential) -> bool {
+        credential.hashes().any(|(name, digest)| self.good_until(&name, &digest).is_some())
+    }
+
     /// Returns the stored answer for an attempt that had to wait for a peer: its failure may have arrived meanwhile.
     pub fn stored_verdict(&self, credential: &Credential, now: Tick) -> Option<Arc<Verdict>> {
         let Credential { name, digest, previous, legacy: _ } = *credential;

@@ -5,6 +5,7 @@
 //! These guarantees are checked against the failures that the directory itself counts:
 //! * With soft lockout, binds through the members never lock an account.
 //! * A wrong password reaches the directory only once until the account changes, counted over all names of the account.
+//! * As many old passwords as the lockout verdict tolerates never lock an account, even without soft lockout.
 //! * A correct password is accepted `checkSeconds` after the directory has it. The password that last logged in is
 //!   always accepted, under every name of the account.
 //! * Attackers can test no more passwords than the guess limit. A source is blocked only if the account would be locked
@@ -19,6 +20,7 @@ mod attack;
 mod bind;
 mod explain;
 mod limit;
+mod old_passwords;
 mod plan;
 mod promises;
 mod timeline;
@@ -66,6 +68,11 @@ pub fn run(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
 /// exceed that limit.
 pub fn run_without_limit(seed: u64, fault: Option<Fault>) -> Result<Report, Violation> {
     run_in(seed, Cast::WithoutLimit, fault)
+}
+
+/// Runs the simulation for one seed with as many old passwords as the lockout verdict tolerates, and no guesses.
+pub fn run_with_old_passwords(seed: u64) -> Result<Report, Violation> {
+    run_in(seed, Cast::OldPasswords, None)
 }
 
 fn run_in(seed: u64, cast: Cast, fault: Option<Fault>) -> Result<Report, Violation> {

@@ -86,6 +86,7 @@ pub(super) enum Manner {
 pub(super) enum Cast {
     WithAttacks,
     WithoutLimit,
+    OldPasswords,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -125,6 +126,8 @@ pub(super) struct Plan {
     pub(super) accounts: usize,
     pub(super) clients: Vec<Client>,
     pub(super) attacks: Vec<Attack>,
+    /// The number of old passwords that the lockout verdict tolerates, if each account gets no other failures.
+    pub(super) old_passwords: Option<u32>,
     pub(super) actions: Vec<(Tick, Action)>,
     /// The time of a partition, in which no member reaches another.
     pub(super) parted: Range<Tick>,
@@ -182,6 +185,7 @@ impl Plan {
             accounts,
             clients: Vec::new(),
             attacks: Vec::new(),
+            old_passwords: None,
             actions: Vec::new(),
             parted,
             end,

@@ -14,6 +14,8 @@ use super::world::{CHECK, History, TTLS, Tried, World};
 
 /// A member remembers at least this many failures of an account.
 const KEPT: u32 = 8;
+/// The longest time for which a password stays known-bad.
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// The time within which gossip reaches all members.
 pub(super) const MARGIN: Duration = Duration::from_millis(100);
 
@@ -106,6 +108,9 @@ impl World {
         self.report.borrow_mut().received += 1;
         if has_locked && self.plan.reserve.is_some() && !self.may_lock(server, name.account) {
             self.violated(name.account, format!("{login} locks the account at server {server}: {history:?}"));
+        }
+        if let Some(tolerated) = self.plan.old_passwords.filter(|_| has_locked) {
+            self.violated(name.account, format!("{login} locks an account that tolerates {tolerated} old passwords"));
         }
         (check, has_locked)
     }
@@ -207,11 +212,16 @@ impl World {
     }
 
     /// Checks that a wrong password reaches a server only once, counted over all names of the account, until the
-    /// account changes there. A password that has never succeeded gets one retry after its TTL.
+    /// account changes there. A password that has never succeeded gets one retry after its TTL, once its failure no
+    /// longer counts.
     fn must_be_new(&self, server: usize, login: Login) {
         let account = login.name.account;
         let Some(tried) = self.tried.borrow().get(&(account, login.password)).copied() else { return };
-        let is_retry = tried.awaits_retry && self.now().after(MARGIN) >= tried.at.after(TTLS.ttl);
+        let still_counts = {
+            let directory = &self.servers.borrow()[server];
+            directory.has_failure(account, tried.checked_at) && directory.read(account, self.now()).failures > Some(0)
+        };
+        let is_retry = tried.awaits_retry && !still_counts && self.now().after(MARGIN) >= tried.at.after(TTLS.ttl);
         if !is_retry && self.must_not_be_repeated(&tried, server, account) {
             let history = self.history(server, account);
             self.violated(account, format!("server {server} gets {login} again, after {tried:?}: {history:?}"));
@@ -233,6 +243,8 @@ impl World {
         let is_known = matches!(tried.retention, Retention::UntilChange(_))
             && !(hides_change && self.now() >= tried.at.after(TTLS.first_ttl))
             && tried.server == server
+            && self.now().after(MARGIN) < tried.checked_at.after(DAY)
+            && !self.servers.borrow()[server].shows_edit_since(account, tried.checked_at)
             && self.servers.borrow()[server].shows_changes(account)
             // Later guesses may have evicted the cached failure at members that never had to reject this password.
             && self.failures.borrow().get(&account).is_some_and(|&failures| failures < tried.number + KEPT)

@@ -26,6 +26,7 @@ use super::applications::Applications;
 use super::attack::attack;
 use super::explain::Device;
 use super::limit::Guessing;
+use super::old_passwords::send_old_passwords;
 use super::plan::{Action, Cast, Client, GUESSES, Login, Name, Plan, Presents, START};
 use super::timeline::Timeline;
 
@@ -153,8 +154,10 @@ pub(super) struct World {
 pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> Result<Report, Violation> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let mut plan = Plan::new(&mut random);
-    if cast == Cast::WithAttacks {
-        plan.add_attacks(&mut random);
+    match cast {
+        Cast::WithAttacks => plan.add_attacks(&mut random),
+        Cast::WithoutLimit => {}
+        Cast::OldPasswords => plan.keep_only_old_passwords(&mut random),
     }
     let member = |_| Member {
         cache: BindCache::new(1 << 20, policy(TTLS, 3, None)),
@@ -198,6 +201,11 @@ pub(super) fn run(seed: u64, cast: Cast, fault: Option<Fault>, writes: bool) -> 
     }
     for &planned in &world.plan.attacks {
         world.time.spawn(attack(world.clone(), planned));
+    }
+    if let Some(tolerated) = world.plan.old_passwords {
+        for account in 0..world.plan.accounts {
+            world.time.spawn(send_old_passwords(world.clone(), account, tolerated));
+        }
     }
     for &(at, action) in &world.plan.actions {
         let world = world.clone();

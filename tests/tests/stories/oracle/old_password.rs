@@ -48,7 +48,7 @@ fn still_shows_former_password(history: &History, previous: &Failure, newest: &F
     was_last_good && history.setup.rights == Rights::Full && newest.span.ended + ROUNDING < window
 }
 
-/// A password that has never succeeded gets one retry after its TTL, unless another has logged in since.
+/// A password that has never succeeded may get one retry after its TTL, unless another has logged in since.
 fn may_retry(history: &History, previous: &Failure, newest: &Failure) -> bool {
     let is_ruled_out = |success: &Forwarded| {
         let is_since = success.span.began > previous.span.ended;

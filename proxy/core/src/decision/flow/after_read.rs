@@ -78,6 +78,12 @@ impl<D: Driver> FlowContext<'_, D> {
             }
             Ruling::Send if class == PasswordClass::KnownGood => self.send_login(&record, read),
             Ruling::Send => {
+                // Several old passwords may be due at the same moment, and each would find the spare failure unused.
+                let before_repeat = guard.spent_before_repeat(&evidence);
+                if let Some(step) = before_repeat.and_then(|_| self.wait_for_budget(record_key)) {
+                    return step;
+                }
+                let spent = spent.or(before_repeat);
                 let unprotected = self.unprotected_attempt(&record, &read);
                 self.send(Forwarded { spent, is_stale, is_retry, ..self.forwarded(Some(read)) }, unprotected)
             }

@@ -34,6 +34,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let (cache, credential, state, now) = (self.cache, &self.flow.credential, read.state(), self.now);
         let name = NameMemory {
             is_latest_login: self.is_latest_login(record),
+            was_last_login: cache.shards().was_last_good(credential),
             login_since_change: LoginSinceChange::of(state, |time| {
                 cache.shards().has_succeeded_within(credential, time, now)
             }),

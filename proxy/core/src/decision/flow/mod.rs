@@ -168,8 +168,8 @@ enum Stage {
 struct Forwarded {
     at: Tick,
     before: Option<Box<Read>>,
-    /// The account's failure count before this attempt. Set only if the soft lockout has checked it against the failure
-    /// budget.
+    /// The account's failure count before this attempt. Set only if it was checked against the failure budget, or
+    /// against the spare failure.
     spent: Option<u32>,
     is_stale: bool,
     /// True if the password is known-bad, and is retried before its cached failure has ended.

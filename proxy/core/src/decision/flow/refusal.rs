@@ -42,6 +42,7 @@ impl<D: Driver> FlowContext<'_, D> {
                 let version = Some(decide::for_ttl(state.password_version));
                 self.out.effects.extend(self.cache.copy_failure_to_name(credential, ended, version, &verdict, now));
             }
+            self.out.effects.extend(self.cache.keep_ended_failure(credential, state.password_version, now));
         }
         verdict
     }

@@ -7,11 +7,11 @@
 
 use std::time::Duration;
 
-use super::evidence::is_held_as_stale;
+use super::evidence::{Evidence, is_held_as_stale};
 use super::limit::GuessLimit;
 use super::spent::FailureCount;
 use crate::account::decide::SETTLING_TIME;
-use crate::account::{AccountState, Lock, PasswordChange};
+use crate::account::{AccountState, Lock, PasswordChange, safety};
 use crate::store::record::{FailedAttempt, HeldPassword, PresentedPassword, SourceTag};
 use crate::store::{FLUSH_ATTEMPT_LIFETIME, PasswordTags};
 use crate::time::Tick;
@@ -97,10 +97,13 @@ impl Budget<'_> {
 
     /// Returns true if a stale password that has failed is sent again where there is no soft lockout.
     ///
-    /// Only the directory's failure count decides. The members' own count may miss an unlock, and would then reject a
-    /// password that has become correct, at a site that has not enabled throttling.
-    pub(super) fn allows_retry(&self) -> bool {
-        self.count.counter().is_none_or(|counter| self.is_harmless(counter) || counter < self.size())
+    /// The directory's failure count decides. The members' own count may miss an unlock, and would then reject a
+    /// password that has become correct, at a site that has not enabled throttling. It only keeps the spare failure
+    /// from being used again at a replica that does not show it yet.
+    pub(super) fn allows_retry(&self, evidence: &Evidence<'_>) -> bool {
+        let Some((state, counter)) = self.count.state.zip(self.count.counter()) else { return true };
+        let spare = safety::spare_failures(&self.count.policy, state.directory);
+        self.is_harmless(counter) || (counter < self.size() && evidence.fits_verdict(self.count.spent(), spare))
     }
 
     /// Returns true if the next failure locks the account.

@@ -2,6 +2,7 @@
 
 use super::budget::RETRY_RESERVE;
 use super::evidence::Evidence;
+use crate::account::safety::SPARE_FAILURES;
 use crate::account::{AccountPolicy, AccountState, Lock, Lockout};
 use crate::store::record::Validity;
 
@@ -13,7 +14,8 @@ impl Evidence<'_> {
     ///
     /// An access rule that disables an account, and an outage of saslauthd, both look like an incorrect password. The
     /// first ends with a modification of the entry. Nothing shows the end of the second, so a password that has never
-    /// succeeded gets one retry after its TTL.
+    /// succeeded gets one retry after its TTL, but only once the failure count is 0. Otherwise, every old password from
+    /// before the installation would cost two failures. If the server was suspect, the failure ends with its TTL anyway.
     pub fn deserves_retry(&self) -> bool {
         let Some(state) = self.state else { return false };
         let Some((at, failed)) = self.record.failure_under(self.password, state.password_version) else { return false };
@@ -26,6 +28,7 @@ impl Evidence<'_> {
             return !has_succeeded || self.record.has_succeeded_under(self.password, state.password_version);
         }
         !has_succeeded
+            && state.failures == Some(0)
             && state.directory.hides_backend_outages()
             && failed.validity == Validity::UntilChange
             && failed.level < LEVEL_AFTER_RETRY
@@ -43,7 +46,9 @@ impl Evidence<'_> {
         match (self.threshold, state.failures) {
             (None, failures) => is_known_to_never_lock || failures == Some(0),
             (Some(threshold), Some(0)) => threshold > 1,
-            (Some(threshold), Some(failures)) => failures.saturating_add(RETRY_RESERVE) < threshold,
+            (Some(threshold), Some(failures)) => {
+                failures.saturating_add(RETRY_RESERVE) < threshold && self.fits_verdict(failures, SPARE_FAILURES)
+            }
             (Some(_), None) => false,
         }
     }

@@ -33,6 +33,8 @@ pub(in crate::decision) struct Evidence<'a> {
 pub(in crate::decision) struct NameMemory {
     /// True if the account's latest login was under this name and with this password.
     pub is_latest_login: bool,
+    /// True if the name's last login used this password, which has failed since.
+    pub was_last_login: bool,
     pub login_since_change: LoginSinceChange,
     pub failure: Option<RememberedFailure>,
     /// What the account read implies for the cached failure. `None` if the read is inconclusive.
@@ -78,6 +80,13 @@ impl Evidence<'_> {
     /// Returns true if the directory's last answer to this password was a success.
     pub(super) fn has_succeeded_before(&self) -> bool {
         self.record.good_password(self.password).is_some()
+    }
+
+    /// Returns true if the name's cached failure is later than the success in the account's record. The record drops a
+    /// failure after two days but keeps the success, so a former password would look as if it had never failed.
+    pub(super) fn has_failed_under_name_since_success(&self) -> bool {
+        let good = self.record.good_password(self.password);
+        good.zip(self.name.failure).is_some_and(|(good, failure)| failure.age < self.now.since(good.at))
     }
 
     pub fn is_good(&self) -> bool {
@@ -133,7 +142,7 @@ impl Evidence<'_> {
             // Where only `modifyTimestamp` shows a change, a new telephone number looks like a new password.
             Some(good) => {
                 !self.has_changed_since(good.version)
-                    || self.shows_any_write()
+                    || (self.shows_any_write() && !self.has_failed_under_name_since_success())
                     || self.name.login_since_change != LoginSinceChange::No
                     || (self.predates_all_changes() && Some(good.at) == self.record.last_success())
             }
@@ -211,13 +220,13 @@ impl Evidence<'_> {
         self.state.is_some_and(|it| it.changed == PasswordChange::Never && !it.directory.may_clear_change_time())
     }
 
-    fn shows_any_write(&self) -> bool {
+    pub(super) fn shows_any_write(&self) -> bool {
         self.state.is_some_and(|state| matches!(state.changed, PasswordChange::Entry(_)))
     }
 }
 
 /// Returns a lower bound for the time since the last password change, allowing for clock errors.
-fn time_since_change(state: &AccountState) -> Option<Duration> {
+pub(super) fn time_since_change(state: &AccountState) -> Option<Duration> {
     Some(state.read_at.since(state.changed.time()?).saturating_sub(SETTLING_TIME))
 }
 

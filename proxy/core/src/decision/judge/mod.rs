@@ -10,6 +10,7 @@ mod evidence;
 mod forecast;
 mod limit;
 mod retry;
+mod spare_failure;
 mod spent;
 mod wrong;
 
@@ -71,6 +72,16 @@ impl<'a> Guard<'a> {
             Self::NoLockout | Self::Retries(_) | Self::UnresolvedName => None,
         }
     }
+
+    /// Returns the account's failure count if, without soft lockout, this password may add to its own earlier failure.
+    pub(super) fn spent_before_repeat(&self, evidence: &Evidence<'_>) -> Option<u32> {
+        match self {
+            Self::Retries(budget) if budget.count.counter() > Some(0) && evidence.is_repeat_of_old_password() => {
+                Some(budget.count.spent())
+            }
+            Self::NoLockout | Self::Retries(_) | Self::SoftLockout(_) | Self::UnresolvedName => None,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +133,7 @@ pub(super) fn rule(class: PasswordClass, evidence: &Evidence<'_>, source: Source
         // A password change gives the phone's old password a second chance. A proxy that reads no accounts would have
         // kept it in the cache, so it must not be the failure that locks the account.
         (PasswordClass::Stale, Guard::Retries(budget)) if evidence.has_failed() => {
-            send_if(budget.allows_retry(), Reason::WouldLeaveNoAttempt)
+            send_if(budget.allows_retry(evidence), Reason::WouldLeaveNoAttempt)
         }
         (_, Guard::Retries(_)) => Ruling::Send,
         // `Free` means that an attempt is left for the user even if this one fails. With a failure budget of 3, that is

@@ -1,9 +1,12 @@
 //! Correct passwords that the directory has rejected for another reason.
 
 use super::site::Site;
-use crate::account::Kind::{ActiveDirectory, OpenLdap};
+use crate::account::Kind::{ActiveDirectory, DirectoryServer389, OpenLdap};
+use crate::account::PasswordChange;
+use crate::decision::step::Protection;
 
 const TTL: f64 = 900.0;
+const DAY: f64 = 86_400.0;
 
 /// Modifies the entry, and returns true if the password is then sent.
 fn is_sent_after_edit(site: &mut Site, name: &str, password: &str) -> bool {
@@ -31,14 +34,14 @@ fn modifying_the_entry_clears_the_failure_of_a_disabled_account_under_any_name()
 }
 
 #[test]
-fn retrying_a_failed_password_after_each_edit_of_the_entry_stops_well_below_the_lockout_threshold() {
+fn edits_of_the_entry_add_one_failure_in_total() {
     for site in [Site::reading, Site::soft] {
         let mut site = site(OpenLdap, 5);
         assert!(site.sends(1, "old"));
         for _ in 0..20 {
             is_sent_after_edit(&mut site, "a", "old");
         }
-        assert!((Some(2)..=Some(3)).contains(&site.state.failures), "{:?}", site.state.failures);
+        assert_eq!(site.state.failures, Some(2));
     }
 }
 
@@ -62,15 +65,16 @@ fn retries(mut site: Site, meanwhile: fn(&mut Site)) -> [bool; 4] {
 }
 
 #[test]
-fn a_password_that_never_succeeded_gets_one_retry_after_its_ttl() {
-    assert_eq!(retries(Site::reading(OpenLdap, 5), |_| {}), [false, true, false, false]);
+fn a_password_that_never_succeeded_gets_one_retry_after_its_ttl_if_the_failure_count_is_zero() {
+    assert_eq!(retries(Site::reading(OpenLdap, 5), Site::unlock), [false, true, false, false]);
+    assert_eq!(retries(Site::reading(OpenLdap, 5), |_| {}), [false; 4]);
 }
 
 #[test]
 fn a_failed_password_gets_no_retry_if_a_lockout_is_near_or_the_user_logged_in_or_in_active_directory() {
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| site.fail_elsewhere(2)), [false; 4]);
     assert_eq!(retries(Site::reading(OpenLdap, 5), |site| assert!(site.sends(1, "right"))), [false; 4]);
-    assert_eq!(retries(Site::reading(ActiveDirectory, 5), |_| {}), [false; 4]);
+    assert_eq!(retries(Site::reading(ActiveDirectory, 5), Site::unlock), [false; 4]);
 }
 
 #[test]
@@ -79,4 +83,75 @@ fn a_failed_password_is_not_retried_if_the_lockout_threshold_is_unknown() {
     site.state.policy = crate::account::AccountPolicy::Unknown;
     assert!(site.sends(1, "old"));
     assert!(!is_sent_after_edit(&mut site, "a", "old"));
+}
+
+#[test]
+fn a_first_login_that_a_suspect_server_rejected_is_retried_after_its_ttl() {
+    let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
+    let names = ["x", "y", "z"];
+    names.iter().for_each(|name| _ = site.bind(name, "right"));
+    site.right = "nothing";
+    names.iter().for_each(|name| _ = site.bind(name, "right"));
+    assert!(site.cache.suspects("dc"));
+    site.unlock();
+    site.protection = Site::reading(OpenLdap, 5).protection;
+    assert_eq!(retries(site, |_| {}), [false, true, false, false]);
+}
+
+#[test]
+fn typos_do_not_use_up_the_retry_after_an_account_is_enabled() {
+    let mut site = Site { right: "nothing", ..Site::reading(OpenLdap, 10) };
+    assert!(["right", "Right", "RIGHT"].iter().all(|password| site.sends(1, password)));
+    assert!(is_sent_after_edit(&mut site, "a", "right"));
+}
+
+#[test]
+fn the_password_of_the_last_login_does_not_depend_on_the_spare_failure() {
+    for reads_at_login in [true, false] {
+        let mut site = Site::reading(OpenLdap, 3);
+        site.set_policy(|policy| policy.window = Some(std::time::Duration::from_secs(600)));
+        let protection = site.protection.clone();
+        if !reads_at_login {
+            site.protection = Protection::default();
+        }
+        assert!(site.sends(1, "right"));
+        site.protection = protection;
+        site.right = "nothing";
+        assert!(site.sends(1, "right"));
+        site.wait(11.0);
+        assert!(site.sends(1, "right"), "{reads_at_login}");
+    }
+}
+
+#[test]
+fn a_retry_that_may_use_the_spare_failure_takes_the_mutex_of_the_account() {
+    let mut site = Site::reading(OpenLdap, 5);
+    assert!(site.sends(1, "old"));
+    site.wait(DAY);
+    assert_eq!(site.bind("a", "old"), "read password read budget read send");
+}
+
+#[test]
+fn a_device_adds_two_failures_in_two_weeks_even_if_every_write_looks_like_a_password_change() {
+    for (kind, shows_any_write) in [(OpenLdap, false), (DirectoryServer389, true)] {
+        for password in ["from before the installation", "right"] {
+            let mut site = Site::reading(kind, 10);
+            if shows_any_write {
+                site.state.changed = PasswordChange::Entry(site.state.changed.time().unwrap());
+            }
+            assert!(site.sends(1, "right"));
+            site.change("new");
+            for _ in 0..14 * 4 {
+                site.sends(1, password);
+                site.wait(DAY / 4.0);
+                site.cache.sweep(site.now, 100);
+                if shows_any_write {
+                    let failures = site.state.failures;
+                    site.change("new");
+                    site.state.failures = failures;
+                }
+            }
+            assert_eq!(site.state.failures, Some(2), "{kind:?}, {password}");
+        }
+    }
 }

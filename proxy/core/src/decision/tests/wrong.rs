@@ -34,12 +34,8 @@ fn with(edit: fn(&mut Site)) -> impl Fn() -> Site {
 }
 
 #[test]
-fn a_failure_that_the_directory_counted_is_cached_for_a_day_after_its_single_retry() {
-    let retried = with(|site| {
-        assert!(site.sends(1, "old"));
-        site.wait(TTL);
-    });
-    assert_eq!(sent_after(retried, "old", [0.0, DAY - 1.0, DAY + 1.0]), [false, false, true]);
+fn a_failure_that_the_directory_counted_is_cached_for_a_day() {
+    assert_eq!(sent_after(with(|_| {}), "old", [0.0, DAY - 1.0, DAY + 1.0]), [false, false, true]);
 }
 
 #[test]
