@@ -42,8 +42,10 @@ fn assert_never_closed(proxy: &Proxy) {
 }
 
 fn wait_until_closed(proxy: &Proxy, times: usize) {
-    // Each of the two TCP listeners logs a line.
-    wait::until_true("the ports to close", PATIENCE, || proxy.log().matches(CLOSED).count() == 2 * times);
+    for listener in ["plain", "secure"] {
+        let line = format!("{CLOSED}\",\"listener\":\"{listener}\"");
+        wait::until_true("the port to close", PATIENCE, || proxy.log().matches(&line).count() == times);
+    }
     for front in [proxy.endpoint(), proxy.ldaps()] {
         assert_eq!(front.try_connect().map(drop).map_err(|error| error.kind()), Err(ErrorKind::ConnectionRefused));
     }
