@@ -19,7 +19,7 @@ SUITE = $(LONG_TEST) --workspace --features slow --test
 
 ALL_PACKAGES = tests/packages.txt tests/packages-slow.txt
 
-.PHONY: help demo check check-sources check-build advisories test test-slow test-charts test-package release-check simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides docs generate e2e e2e-full cluster-up cluster-down images \
+.PHONY: help demo check check-sources check-build advisories test test-slow test-charts test-package check-macos release-check simulation exhaustive mutants differential stories sick ordinary outage sick-table large-site directories guides docs generate e2e e2e-full cluster-up cluster-down images \
   dockerfile bench fuzz dist packages publish rehearse verify-release clean
 
 help: ## show this list
@@ -84,7 +84,11 @@ test-package: ## test the Debian package under systemd, including an upgrade fro
 	@.ci/packages tests/package/packages.txt
 	@tests/package/run.sh
 
-CHECKS ?= e2e-full simulation exhaustive directories guides test-package
+check-macos: ## check that the program, and thus the demo, compiles for macOS (installs Rust's standard library for it)
+	@.ci/need cargo cc
+	@.ci/check-macos
+
+CHECKS ?= check-macos e2e-full simulation exhaustive directories guides test-package
 release-check: ## run all checks that are too long for CI, continuing after failures, and print a summary (CHECKS="simulation guides" selects checks; takes hours; requires root)
 	@$(TELL_TIMES); \
 	status=0; \

@@ -4,8 +4,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::process::{Gid, Uid};
-
 use super::quote;
 
 const SERVICE_FILE: &str = "/etc/bindproxy/bindproxy.yaml";
@@ -58,18 +56,32 @@ impl Identity {
     }
 
     /// Opens the files in a thread with this identity, so that the kernel applies folders, links, and access control
-    /// lists. On Linux, the identity of the other threads stays.
+    /// lists.
     fn denied(self, mut paths: Vec<PathBuf>) -> Vec<PathBuf> {
         let test = move || -> io::Result<Vec<PathBuf>> {
-            let groups: Vec<Gid> = self.groups.into_iter().map(Gid::from_raw).collect();
-            rustix::thread::set_thread_groups(&groups)?;
-            rustix::thread::set_thread_gid(groups[0])?;
-            rustix::thread::set_thread_uid(Uid::from_raw(self.user))?;
+            self.assume()?;
             paths.retain(|path| File::open(path).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied));
             Ok(paths)
         };
         // In a container, root may lack the right to change its identity.
         std::thread::spawn(test).join().ok().and_then(Result::ok).unwrap_or_default()
+    }
+
+    /// Changes the identity of the calling thread, and of no other.
+    #[cfg(target_os = "linux")]
+    fn assume(self) -> io::Result<()> {
+        use rustix::process::{Gid, Uid};
+
+        let groups: Vec<Gid> = self.groups.into_iter().map(Gid::from_raw).collect();
+        rustix::thread::set_thread_groups(&groups)?;
+        rustix::thread::set_thread_gid(groups[0])?;
+        Ok(rustix::thread::set_thread_uid(Uid::from_raw(self.user))?)
+    }
+
+    /// Other systems have neither identities for threads nor systemd.
+    #[cfg(not(target_os = "linux"))]
+    fn assume(self) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 }
 
