@@ -66,12 +66,12 @@ test: ## run the quick tests, installing a real OpenLDAP server if needed (ARGS 
 	$(TIMED) "build programs and tests" .ci/test $(if $(ARGS),--build $(ARGS),quick --build); \
 	$(TIMED) "run tests" .ci/test $(or $(ARGS),quick)
 
-test-slow: ## run all other tests that do not need Kubernetes: 389 DS, Samba, real clients, networks, earlier releases (requires root)
+test-slow: ## run all other tests that do not need Kubernetes: 389 DS, Samba, real clients, networks, the previous release (requires root)
 	@$(TELL_TIMES); \
 	.ci/need cargo cc; \
 	$(TIMED) "Debian packages" .ci/packages $(ALL_PACKAGES); \
 	$(TIMED) "build programs and tests" .ci/test slow --build; \
-	$(TIMED) "build the earlier releases" tests/build-release.sh; \
+	$(TIMED) "build the previous release" tests/build-release.sh; \
 	$(TIMED) "run tests" .ci/test slow
 
 test-charts: ## run the Helm chart tests that do not need a cluster (requires Go 1.21 or micromamba)
@@ -226,7 +226,7 @@ e2e: ## run the Kubernetes tests on the cluster in KUBECONFIG, or start a local 
 	$(TIMED) "build tools" tests/cluster/build.sh $${KUBECONFIG:+kubectl helm helm3 definitions}; \
 	$(TIMED) "images" deploy/images.sh; \
 	if [ -z "$${KUBECONFIG:-}" ] && [ -e .git ]; then \
-	  $(TIMED) "earlier releases" tests/build-release.sh; \
+	  $(TIMED) "previous release" tests/build-release.sh; \
 	  $(TIMED) "previous operator" tests/build-release.sh --operator; \
 	fi; \
 	$(TIMED) "build the programs and the tests" \

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# build-release.sh [COMMIT...]   builds the proxy of these releases, or of all in tests/releases, from the history of git,
+# build-release.sh [COMMIT...]   builds the proxy of these commits, or of the last in tests/releases, from the history of git,
 #                                and prints the path of each program
-# build-release.sh --operator [COMMIT...]   the same for the operator, by default that of the newest release
+# build-release.sh --operator [COMMIT...]   the same for the operator
 # build-release.sh --plugin [COMMIT...]     the same for the kubectl plugin
 #
 # The programs are static, so that they also run in an image, and are kept by commit in the cache of tests/cluster/paths.sh.
@@ -9,16 +9,13 @@ set -euo pipefail
 # shellcheck source=tests/cluster/paths.sh
 . "$(dirname "${BASH_SOURCE[0]}")/cluster/paths.sh"
 
-mapfile -t releases < <(sed '/^#/d; /^$/d' "$repository/tests/releases")
+releases=("$(tail -n 1 "$repository/tests/releases")")
 package=bindproxy
 case ${1:-} in
 --operator) package=bindproxy-operator ;;
 --plugin) package=kubectl-bindproxy ;;
 esac
-if [ "$package" != bindproxy ]; then
-  releases=("${releases[-1]}")
-  shift
-fi
+[ "$package" = bindproxy ] || shift
 [ $# -eq 0 ] || releases=("$@")
 
 target=$(uname -m)-unknown-linux-gnu

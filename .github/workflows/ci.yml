@@ -43,7 +43,7 @@ jobs:
       - &checkout
         uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          # The tests read and build the earlier releases.
+          # The tests read the earlier releases, and build the previous one.
           fetch-depth: 0
       - &rust
         name: Rust, in the version of rust-toolchain.toml
@@ -68,14 +68,14 @@ jobs:
       # Samba keeps NT ACLs in security.* attributes (SYS_ADMIN); the suite of the cluster makes network namespaces,
       # which `ip netns` mounts (NET_ADMIN, and no AppArmor profile that forbids mounting).
       options: --cap-add SYS_ADMIN --cap-add NET_ADMIN --security-opt apparmor=unconfined --ulimit nofile=20000:20000
-    # Without its caches, it builds every library and all earlier releases.
+    # Without its caches, it builds every library and the previous release.
     timeout-minutes: 120
     steps:
       - *packages
       - *checkout
       - *rust
       - *cache
-      - name: The programs of the earlier releases
+      - name: The programs of the previous release
         uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
         with:
           path: ~/.cache/bindproxy/releases
@@ -156,7 +156,7 @@ jobs:
     env:
       # Below the volume, because the cluster removes this folder when it ends.
       BINDPROXY_CLUSTER_DIR: /e2e/cluster
-    # It builds Kubernetes and the earlier releases without a cache.
+    # It builds Kubernetes and the previous release without a cache.
     timeout-minutes: 240
     steps:
       - *packages

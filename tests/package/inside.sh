@@ -26,7 +26,6 @@ log_in() {
 # slapd's log is the judge: it has seen the old password once, however often this runs.
 expect_one_failure() {
   local status=0
-  # A rollback keeps only the failures that a device has repeated.
   for _ in 1 2 3; do log_in stale || status=$?; done
   [ "$status" -eq "$INVALID_CREDENTIALS" ]
   log_in right

@@ -23,7 +23,7 @@ pub fn all() -> Vec<Release> {
     lines.map(|commit| Release { commit }).collect()
 }
 
-/// Returns the newest release.
+/// Returns the newest release. It is the only one whose programs can run beside this build.
 pub fn previous() -> Release {
     all().pop().expect("tests/releases lists a release")
 }
@@ -64,6 +64,7 @@ impl Release {
     }
 
     fn built(self, options: &[&str]) -> PathBuf {
+        assert_eq!(self, previous(), "tests run only the programs of the previous release");
         let path = output(Command::new(repository().join("tests/build-release.sh")).args(options).arg(self.commit));
         PathBuf::from(String::from_utf8_lossy(&path).trim_end())
     }

@@ -96,9 +96,9 @@ fn at_most_ten_config_maps_are_restored_regardless_of_the_number_of_pods() {
 }
 
 #[test]
-fn a_config_map_restored_for_an_image_of_the_first_release_has_the_fields_that_it_supports() {
+fn a_config_map_restored_for_an_image_of_an_earlier_release_has_the_fields_that_it_supports() {
     let spec = "directory: {}, softLockout: {extraGuesses: 7}";
-    for tag in ["0.9.0", "7139fc5", "mirrored"] {
+    for tag in ["0.9.0", "0.10.0", "9e9c3f5", "mirrored"] {
         let ours = with_patch_of(&wiki(&format!("{spec}, image: {{tag: '{tag}'}}")).unwrap());
         assert_eq!(file(&missing(&wiki(spec).unwrap(), &ours)[0])["softLockout"]["extraGuesses"], 7, "{tag}");
     }

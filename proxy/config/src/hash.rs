@@ -17,7 +17,7 @@ use super::{Config, RelayTlsMode, UpstreamTlsMode};
 pub struct ConfigHash(String);
 
 /// Grows by one with each release. It tells the operator which fields a pod knows.
-pub const CONFIG_SCHEMA: u32 = 12;
+pub const CONFIG_SCHEMA: u32 = 13;
 
 /// 64 bits are enough to tell configurations apart. The hash does not protect against forgery.
 const SHOWN_BYTES: usize = 8;
@@ -45,7 +45,7 @@ impl fmt::Display for ConfigHash {
 }
 
 /// Fills in the computed defaults of `upstreamPolicy.sharing` and `limits.maxMessageBytes`. Without them, the hash of
-/// an unchanged file would differ from the one that pods of 0.9.0 report.
+/// an unchanged file would differ from the one that pods of 0.10.0 report.
 fn with_current_defaults(config: &Config) -> Config {
     let mut config = config.clone();
     let policy = &mut config.upstream_policy;

@@ -54,8 +54,6 @@ fn an_update_from_the_previous_release_and_its_rollback_lose_no_cached_failure()
     roll("updated", &previous, &[binary(), previous.clone()]);
 }
 
-/// For the names in this test, the previous release caches each failure under two hashes, and the current build under
-/// one.
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn a_flush_or_password_change_at_a_pod_of_either_release_clears_the_cached_failures_at_both() {

@@ -7,7 +7,7 @@ use bindproxy_tests::lab::Lab;
 use bindproxy_tests::lab::plan::Plan;
 use bindproxy_tests::lab::pod::Pod;
 use bindproxy_tests::proxy::binary;
-use bindproxy_tests::releases::{self, Release};
+use bindproxy_tests::releases;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::slapd::Slapd;
 use bindproxy_tests::stale_device::login;
@@ -15,20 +15,6 @@ use bindproxy_tests::stale_device::login;
 use crate::fixture::{SOON, own_slapd};
 
 const USERS: [&str; 4] = ["olga", "Özlem Kaya", "Иван Петров", "ann  lee"];
-
-#[test]
-#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn updating_from_each_release_and_back_forwards_no_cached_failure_again_and_rejects_no_user() {
-    // Each rolling update needs a slapd and three members, so running all at once would starve the other tests.
-    for some in releases::all().chunks(3) {
-        thread::scope(|scope| {
-            for &release in some {
-                let named = thread::Builder::new().name(format!("the roll from {release}"));
-                named.spawn_scoped(scope, move || roll_from(release)).unwrap();
-            }
-        });
-    }
-}
 
 /// Sends the old password to all members at the same moment.
 fn poll(lab: &Lab, name: &str) {
@@ -86,7 +72,10 @@ fn use_up_budget(slapd: &Slapd, name: &str) {
     assert_eq!([(); 4].map(|()| attacker.bind(name, "guess")), [49; 4]);
 }
 
-fn roll_from(release: Release) {
+#[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+fn updating_from_the_previous_release_and_back_forwards_no_cached_failure_again_and_rejects_no_user() {
+    let release = releases::previous();
     let slapd = own_slapd();
     front::replace(
         &mut slapd.admin(),

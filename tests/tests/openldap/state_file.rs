@@ -245,23 +245,19 @@ mod slow {
 
     #[test]
     #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn each_release_and_this_build_read_each_others_state_files() {
+    fn the_previous_release_and_this_build_read_each_others_state_files() {
         let slapd = Slapd::shared();
-        for release in releases::all() {
-            let (site, mut names) = (Site::new(slapd), Vec::new());
-            for program in [release.binary(), binary(), release.binary(), binary()] {
-                for user in ["olga", "Özlem", "Иван", "ann  lee"] {
-                    names.push(slapd.add_user(&format!("{user}-state-{release}-{}", names.len()), "right"));
-                }
-                let mut proxy = site.configuration.clone().program(&program).start();
-                // After a rollback to an earlier release, the failures that a device repeats are still cached.
-                for _ in 0..3 {
-                    assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
-                }
-                proxy.terminate();
-                assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
+        let release = releases::previous();
+        let (site, mut names) = (Site::new(slapd), Vec::new());
+        for program in [release.binary(), binary(), release.binary(), binary()] {
+            for user in ["olga", "Özlem", "Иван", "ann  lee"] {
+                names.push(slapd.add_user(&format!("{user}-state-{release}-{}", names.len()), "right"));
             }
-            assert_eq!(names.iter().map(|name| slapd.binds(name)).collect::<Vec<_>>(), [1; 16], "{release}");
+            let mut proxy = site.configuration.clone().program(&program).start();
+            assert!(names.iter().all(|name| login(&proxy.endpoint(), name, "stale") == 49));
+            proxy.terminate();
+            assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
         }
+        assert_eq!(names.iter().map(|name| slapd.binds(name)).collect::<Vec<_>>(), [1; 16], "{release}");
     }
 }

@@ -1,12 +1,12 @@
 //! What a copy of the state file and its key gives away, and what survives a reboot.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy::server::state_file::format;
 use bindproxy_core::store::record::{EventKind, RecordKey};
-use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion};
+use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion, Saved};
 use bindproxy_core::time::Tick;
 use bindproxy_tests::guessing::{self, ATTACKER, RIGHT, Site, USER, login_from};
 use bindproxy_tests::lab::credentials::new_hash_key;
@@ -53,10 +53,19 @@ impl Host {
         }
     }
 
+    fn copy_in_memory(&self) -> PathBuf {
+        let only_entry = |folder: &Path| std::fs::read_dir(folder).unwrap().next().unwrap().unwrap().path();
+        only_entry(&only_entry(self.memory.path()))
+    }
+
+    fn open(&self, contents: &[u8]) -> Saved {
+        format::open(contents, &[&self.key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap()
+    }
+
     /// Returns true if any hash in the state file lets an attacker confirm this password.
     fn reveals(&self, dn: &str, password: &str) -> bool {
         let Ok(contents) = std::fs::read(self.state_file()) else { return false };
-        let facts = format::open(&contents, &[&self.key], Tick(0).after(Duration::from_secs(1 << 33))).unwrap().facts;
+        let facts = self.open(&contents).facts;
         let keys = Keys::new(&HashKey::from_bytes(self.key), None, true);
         let login = keys.credential(LdapVersion::V3, dn.as_bytes(), password.as_bytes());
         let of_name = login.digest.password();
@@ -169,30 +178,51 @@ fn the_state_copy_in_the_runtime_directory_is_ignored_if_its_state_file_was_dele
     }
 }
 
+/// Builds up to 0.9.0 wrote everything to the disk that is now only in the copy in memory.
+#[test]
+fn a_state_file_with_secrets_loads_completely_and_they_are_removed_at_startup() {
+    let host = Host::start();
+    let proxy = host.proxy();
+    let dn = host.site.add_known_account("alice", &proxy.endpoint());
+    assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+    stop(proxy);
+    let everything = host.open(&std::fs::read(host.copy_in_memory()).unwrap());
+    std::fs::write(host.state_file(), format::seal(&everything, &host.key, [7; _]).unwrap()).unwrap();
+    host.reboot();
+    assert!(host.reveals(&dn, RIGHT) && host.reveals(&dn, "typo"));
+    std::fs::copy(host.state_file(), host.files.join("failures.restored")).unwrap();
+
+    let proxy = host.proxy();
+    assert!(!host.reveals(&dn, RIGHT) && !host.reveals(&dn, "typo"));
+    assert!(!host.files.join("failures.restored").exists());
+    stop(proxy);
+    let proxy = host.proxy();
+    assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+    assert_eq!((host.site.slapd.failures(&dn), is_known_good(&proxy, "alice")), (1, true));
+}
+
 mod slow {
+    use bindproxy_tests::proxy::binary;
     use bindproxy_tests::releases;
 
     use super::*;
 
     #[test]
     #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-    fn the_state_file_of_each_release_loads_completely_and_its_secrets_are_removed_at_startup() {
-        for release in releases::all() {
-            let host = Host::start();
-            let proxy = guessing::start(&host.configuration().program(&release.binary()));
-            let dn = host.site.add_known_account("alice", &proxy.endpoint());
-            assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
-            stop(proxy);
-            assert!(host.reveals(&dn, RIGHT) && host.reveals(&dn, "typo"));
-            std::fs::copy(host.state_file(), host.files.join("failures.restored")).unwrap();
-
-            let proxy = host.proxy();
+    fn an_update_from_the_previous_release_and_its_rollback_keep_the_copy_in_memory() {
+        let (host, previous) = (Host::start(), releases::previous().binary());
+        let proxy = guessing::start(&host.configuration().program(&previous));
+        let dn = host.site.add_known_account("alice", &proxy.endpoint());
+        assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+        stop(proxy);
+        for program in [binary(), previous] {
             assert!(!host.reveals(&dn, RIGHT) && !host.reveals(&dn, "typo"));
-            assert!(!host.files.join("failures.restored").exists());
+            let proxy = guessing::start(&host.configuration().program(&program));
+            assert!(is_known_good(&proxy, "alice"));
             stop(proxy);
-            let proxy = host.proxy();
-            assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
-            assert_eq!((host.site.slapd.failures(&dn), is_known_good(&proxy, "alice")), (1, true));
         }
+        let proxy = host.proxy();
+        assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
+        assert_eq!(host.site.slapd.failures(&dn), 1);
     }
 }

@@ -1,4 +1,4 @@
-//! A BindProxy whose image is pinned to a release gets a configuration with only the fields of that release.
+//! A BindProxy whose image is pinned to the previous release gets a configuration with only that release's fields.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -73,21 +73,20 @@ fn absent_sections(path: &str, pointer: &str, value: &Value, schema: &Value) -> 
 
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
-fn each_release_accepts_every_field_of_the_configuration_that_the_operator_generates_for_it() {
-    for release in releases::all() {
-        let schema = configuration_schema(release);
-        for (name, proxy) in expressible(release) {
-            let text = &proxy.configuration.text;
-            let refused = refusals("", &parsed(text), &schema);
-            assert!(refused.is_empty(), "{release} rejects the configuration of {name}: {refused:#?}\n{text}");
-            let hashed = serde_json::to_value(bindproxy::config::review(text).unwrap().config).unwrap();
-            assert_eq!(
-                refusals("", &hashed, &schema),
-                Vec::<String>::new(),
-                "{name}: pods of {release} report a hash that the operator does not expect, and never become Ready; \
+fn the_previous_release_accepts_every_field_of_the_configuration_that_the_operator_generates_for_it() {
+    let release = releases::previous();
+    let schema = configuration_schema(release);
+    for (name, proxy) in expressible(release) {
+        let text = &proxy.configuration.text;
+        let refused = refusals("", &parsed(text), &schema);
+        assert!(refused.is_empty(), "{release} rejects the configuration of {name}: {refused:#?}\n{text}");
+        let hashed = serde_json::to_value(bindproxy::config::review(text).unwrap().config).unwrap();
+        assert_eq!(
+            refusals("", &hashed, &schema),
+            Vec::<String>::new(),
+            "{name}: pods of {release} report a hash that the operator does not expect, and never become Ready; \
                  give a new field of the configuration `skip_serializing_if` for its default"
-            );
-        }
+        );
     }
 }
 
@@ -101,14 +100,13 @@ fn the_operator_knows_which_configurations_the_release_rejects() {
         .flat_map(|path| in_file(&path, &current(&path)))
         .map(|(name, object)| (parsed(&validated(&name, &apply_defaults(&crd, &object)).configuration.text), name))
         .collect();
-    for release in releases::all() {
-        let known = revisions::releases::Release::named(&release.to_string())
-            .unwrap_or_else(|| panic!("add the fields of {release} to operator/src/reconcile/revisions/releases.rs"));
-        let schema = configuration_schema(release);
-        for (file, name) in &files {
-            let (unknown, refused) = (known.unknown_in(file), refusals("", file, &schema));
-            assert_eq!(unknown.is_empty(), refused.is_empty(), "{release}, {name}: {unknown:?}, {refused:?}");
-        }
+    let release = releases::previous();
+    let known = revisions::releases::Release::named(&release.to_string())
+        .unwrap_or_else(|| panic!("add the fields of {release} to operator/src/reconcile/revisions/releases.rs"));
+    let schema = configuration_schema(release);
+    for (file, name) in &files {
+        let (unknown, refused) = (known.unknown_in(file), refusals("", file, &schema));
+        assert_eq!(unknown.is_empty(), refused.is_empty(), "{release}, {name}: {unknown:?}, {refused:?}");
     }
 }
 

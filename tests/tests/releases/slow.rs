@@ -1,4 +1,4 @@
-//! The operator and the proxy of each release understand each other. The first run builds these proxies.
+//! The operator and the proxy of the previous release understand each other. The first run builds that proxy.
 
 use std::process::Command;
 
@@ -26,53 +26,50 @@ fn expected_hash(text: &str) -> String {
 /// to that release.
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn a_release_accepts_the_operators_configuration_with_the_expected_hash() {
-    for release in releases::all() {
-        let program = release.binary();
-        for (name, proxy) in expressible(release) {
-            let scratch = Scratch::new("pinned");
-            let text = proxy.configuration.text.replace("/etc/bindproxy/", "mounts/");
-            let files = [scratch.write("bindproxy.yaml", &text)];
-            furnish(&files, &proxy.identity.cluster_name());
-            let output =
-                check(&program, &files).unwrap_or_else(|why| panic!("{release} rejects {name}:\n{why}\n{text}"));
-            let hash = expected_hash(&text);
-            assert!(output.contains(&hash), "{release}, {name}: no {hash} in {output}");
-        }
+fn the_previous_release_accepts_the_operators_configuration_with_the_expected_hash() {
+    let release = releases::previous();
+    let program = release.binary();
+    for (name, proxy) in expressible(release) {
+        let scratch = Scratch::new("pinned");
+        let text = proxy.configuration.text.replace("/etc/bindproxy/", "mounts/");
+        let files = [scratch.write("bindproxy.yaml", &text)];
+        furnish(&files, &proxy.identity.cluster_name());
+        let output = check(&program, &files).unwrap_or_else(|why| panic!("{release} rejects {name}:\n{why}\n{text}"));
+        let hash = expected_hash(&text);
+        assert!(output.contains(&hash), "{release}, {name}: no {hash} in {output}");
     }
 }
 
 #[test]
 #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
-fn the_operator_reads_the_status_of_a_release() {
-    for release in releases::all() {
-        let program = release.binary();
-        let scratch = Scratch::new("statusz");
-        let [ldap, admin, peers, directory] = [(); 4].map(|()| ports::free_address());
-        let text = format!(
-            "listeners: [{{name: ldap, address: '{ldap}'}}]
+fn the_operator_reads_the_status_of_the_previous_release() {
+    let release = releases::previous();
+    let program = release.binary();
+    let scratch = Scratch::new("statusz");
+    let [ldap, admin, peers, directory] = [(); 4].map(|()| ports::free_address());
+    let text = format!(
+        "listeners: [{{name: ldap, address: '{ldap}'}}]
 upstreams: [{{name: dc1, host: '{}', port: {}}}]
 upstreamPolicy: {{maxConnections: 8}}
 cache: {{keyFile: hash.key}}
 admin: {{address: '{admin}'}}
 cluster: {{name: mail/corp, address: '{peers}', nodeName: corp-0, discovery: {{static: ['{peers}']}},
   certificateFile: tls.crt, keyFile: tls.key, caFile: ca.crt}}",
-            directory.ip(),
-            directory.port()
-        );
-        let files = [scratch.write("bindproxy.yaml", &text)];
-        furnish(&files, "mail/corp");
-        let mut command = Command::new(program);
-        let _proxy = Process::start("proxy", command.args(["run", "--config"]).arg(&files[0]), &scratch.join("log"));
-        let status = wait::until("a status with a configuration", PATIENCE, || {
-            let (_, body) = scrape::get_whole(admin, "/statusz").filter(|(code, _)| *code == 200)?;
-            let status: PodStatus = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error} in {body}"));
-            (!status.config_hash.is_empty() && status.cluster.is_some()).then_some(status)
-        });
-        assert_eq!(status.config_hash, expected_hash(&text), "{release}: {status:?}");
-        assert_eq!(status.upstreams[0].name, "dc1");
-        assert!(!status.certificates.is_empty(), "{release}: {status:?}");
-    }
+        directory.ip(),
+        directory.port()
+    );
+    let files = [scratch.write("bindproxy.yaml", &text)];
+    furnish(&files, "mail/corp");
+    let mut command = Command::new(program);
+    let _proxy = Process::start("proxy", command.args(["run", "--config"]).arg(&files[0]), &scratch.join("log"));
+    let status = wait::until("a status with a configuration", PATIENCE, || {
+        let (_, body) = scrape::get_whole(admin, "/statusz").filter(|(code, _)| *code == 200)?;
+        let status: PodStatus = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error} in {body}"));
+        (!status.config_hash.is_empty() && status.cluster.is_some()).then_some(status)
+    });
+    assert_eq!(status.config_hash, expected_hash(&text), "{release}: {status:?}");
+    assert_eq!(status.upstreams[0].name, "dc1");
+    assert!(!status.certificates.is_empty(), "{release}: {status:?}");
 }
 
 #[test]

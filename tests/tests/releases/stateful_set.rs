@@ -57,8 +57,7 @@ fn the_immutable_stateful_set_fields_are_the_same_as_in_each_release() {
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn an_update_of_the_operator_replaces_no_pod_with_a_pinned_image() {
-    for release in releases::all() {
-        let (before, after) = before_and_after(release);
-        assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");
-    }
+    let release = releases::previous();
+    let (before, after) = before_and_after(release);
+    assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");
 }

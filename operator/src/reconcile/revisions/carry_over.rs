@@ -27,8 +27,8 @@ pub(super) fn carry_over(old: (&str, &Shape), release: Option<Release>, new: (&s
     let (Some((running, mut file)), Some((_, wanted))) = (read(old_text), read(new_text)) else {
         return Carried { text, withheld: BTreeSet::new() };
     };
-    // Pods of an unknown release with another image may be of any age, so they get only the fields of the first
-    // release.
+    // Pods of an unknown release with another image may be of any age, so they get only the fields of the oldest
+    // supported release.
     let release = release.unwrap_or(if old_shape.image == new_shape.image { Release::Own } else { Release::FIRST });
     // A field that the old pods' release does not know prevents them from getting a section, unless their file already
     // contains that field.

@@ -13,8 +13,8 @@ use serde_json::Value;
 /// The annotation of a ConfigMap with the release of its pods. Thanks to it, the release is known while no pod answers.
 pub const RELEASE_ANNOTATION: &str = "bindproxy.io/release";
 
-/// The schema of 0.9.0, the first release.
-const FIRST_SCHEMA: u32 = 11;
+/// The schema of 0.10.0, the first release whose pods this operator supports.
+const FIRST_SCHEMA: u32 = 12;
 
 struct EarlierRelease {
     commit: &'static str,
@@ -25,7 +25,7 @@ struct EarlierRelease {
 
 /// Oldest first.
 const EARLIER_RELEASES: [EarlierRelease; (CONFIG_SCHEMA - FIRST_SCHEMA) as usize] =
-    [EarlierRelease { commit: "7139fc5", version: "0.9.0", added_later: ADDED_AFTER_FIRST }];
+    [EarlierRelease { commit: "9e9c3f5", version: "0.10.0", added_later: ADDED_AFTER_FIRST }];
 
 #[cfg(not(test))]
 const ADDED_AFTER_FIRST: &[&str] = &[];
@@ -47,7 +47,7 @@ impl Release {
     pub const FIRST: Self = Self::Earlier(0);
 
     pub fn named(name: &str) -> Option<Self> {
-        // Until the version number is raised, a development build has the same version as the newest release. The build
+        // Until the version number is raised, a development build prints the same version as the newest release. The build
         // must still recognize the annotation that it wrote itself, or it would write that annotation again in every
         // reconcile.
         if name == env!("CARGO_PKG_VERSION") {
@@ -60,7 +60,7 @@ impl Release {
         Self::named(config_map.annotations().get(RELEASE_ANNOTATION)?)
     }
 
-    /// Returns the release of a pod, or `None` if it is older than the first.
+    /// Returns the release of a pod, or `None` if it is too old to be supported.
     pub fn of_schema(config_schema: Option<u32>) -> Option<Self> {
         let position = config_schema?.checked_sub(FIRST_SCHEMA)? as usize;
         Some(if position < EARLIER_RELEASES.len() { Self::Earlier(position) } else { Self::Own })

@@ -170,10 +170,10 @@ fn a_config_map_is_deleted_when_no_pod_can_need_it() {
 fn a_spec_is_rejected_if_it_sets_a_field_that_the_pods_release_does_not_support() {
     let later = json!({"upstreamPolicy": {"reuseConnections": false}});
     let mut cluster = Cluster::running(&json!({}));
-    cluster.annotations().insert(RELEASE_ANNOTATION.to_owned(), "7139fc5".to_owned());
+    cluster.annotations().insert(RELEASE_ANNOTATION.to_owned(), "9e9c3f5".to_owned());
     let message = cluster.apply(&later).unwrap_err().message;
     assert!(
-        message.starts_with("spec.upstreamPolicy.reuseConnections is not known to the release 7139fc5"),
+        message.starts_with("spec.upstreamPolicy.reuseConnections is not known to the release 9e9c3f5"),
         "{message}"
     );
 
@@ -192,16 +192,16 @@ fn adding_an_entry_to_applications_replaces_no_pod_and_requires_a_release_that_s
     assert_eq!(cluster.new_pod(), cluster.ours.pods[0]);
 
     let mut pinned = Cluster::running(&json!({}));
-    pinned.annotations().insert(RELEASE_ANNOTATION.to_owned(), "7139fc5".to_owned());
+    pinned.annotations().insert(RELEASE_ANNOTATION.to_owned(), "9e9c3f5".to_owned());
     let message = pinned.apply(&named).unwrap_err().message;
-    assert!(message.starts_with("spec.applications is not known to the release 7139fc5"), "{message}");
+    assert!(message.starts_with("spec.applications is not known to the release 9e9c3f5"), "{message}");
 }
 
 #[test]
 fn the_pods_release_is_derived_from_their_schema_version_or_the_config_map_annotation() {
     let own = config::CONFIG_SCHEMA;
     assert_eq!(
-        [None, Some(10), Some(11), Some(own), Some(own + 1)].map(Release::of_schema),
+        [None, Some(11), Some(12), Some(own), Some(own + 1)].map(Release::of_schema),
         [None, None, Some(Release::FIRST), Some(Release::Own), Some(Release::Own)]
     );
     for release in [Release::FIRST, Release::Own] {

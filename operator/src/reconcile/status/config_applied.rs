@@ -101,7 +101,7 @@ fn refusal(pod: &PodObservation) -> Option<&str> {
     const BAD_CONFIGURATION: i32 = 2;
     match (&pod.answer, &pod.trouble) {
         (PodAnswer::Status(status), _) if Release::of_schema(status.config_schema).is_none() => {
-            Some("releases before 0.9.0 are not supported; choose a later spec.image")
+            Some("releases before 0.10.0 are not supported; choose a later spec.image")
         }
         (PodAnswer::Status(status), _) => status.config_error.as_deref(),
         (_, Some(PodTrouble::Exited { status: BAD_CONFIGURATION, message })) => Some(message),

@@ -27,7 +27,7 @@ use super::old_manifests::OldManifests;
 const KINDS: &str = "deployments,services,serviceaccounts,roles,rolebindings,clusterroles,clusterrolebindings";
 pub(super) const POLICIES: &str = "mutatingadmissionpolicybindings,mutatingadmissionpolicies,\
     validatingadmissionpolicybindings,validatingadmissionpolicies";
-const CRD: &str = "bindproxies.bindproxy.io";
+pub(super) const CRD: &str = "bindproxies.bindproxy.io";
 
 /// Clients keep their connections throughout. `N-1` stands for an older chart: the current one with a lower version, a
 /// different CRD, and different values.
@@ -103,9 +103,10 @@ fn an_update_from_the_previous_release_fails_no_login_and_loses_no_cached_failur
             Helm::Four.must(&["uninstall", RELEASE, "--namespace", SYSTEM, "--wait"]);
         });
         assert_eq!(released(), "", "what Helm 4 has left behind");
+        let manifests = OldManifests::install(namespace);
         let scratch = Scratch::new("charts");
         let tags = format!("image.tag={release},proxyImage.tag={release}");
-        // Other tests have patched the CRD, or applied it with Helm 3.
+        // The CRD has been patched, and other tests have applied it with Helm 3.
         Helm::Four.release(
             "install",
             &released::chart(release, &scratch),
@@ -118,10 +119,7 @@ fn an_update_from_the_previous_release_fails_no_login_and_loses_no_cached_failur
             ("pinned", format!("replicas: 1\nimage: {{tag: '{release}'}}")),
             ("on-delete", "replicas: 1\nrollout: {type: OnDelete}".to_owned()),
         ]
-        .map(|(name, spec)| {
-            namespace.bind_proxy_as_written(name, &format!("{spec}\nupstreams: [{}]", directory.clear("dc1")))
-        });
-        let manifests = OldManifests::install(namespace);
+        .map(|(name, spec)| namespace.bind_proxy(name, &format!("{spec}\nupstreams: [{}]", directory.clear("dc1"))));
         let clients = all.each_ref().map(|proxies| {
             proxies.ready();
             let user = |kind: &str| directory.slapd.add_user(&format!("update-{}-{kind}", proxies.name()), "right");

@@ -222,7 +222,7 @@ mod slow {
 
     #[test]
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
-    fn a_rolling_upgrade_shows_no_warning_and_the_bypass_command_names_members_not_yet_upgraded() {
+    fn a_rolling_upgrade_shows_no_warning_and_the_bypass_command_reaches_members_not_yet_upgraded() {
         let [a, b, c] = hosts(Slapd::shared(), "");
         let all = [&a, &b, &c];
         let release = releases::previous().binary();
@@ -238,9 +238,11 @@ mod slow {
                 assert_eq!(other.warnings(), [""; 0]);
             }
             if updated.len() == 1 {
-                let (code, output) = a.ask("bypass");
-                assert!(code == FAULT && output.contains("Not applied on b, c,"), "{output}");
-                a.ask("bypass --end");
+                for (from, other) in [(&a, &b), (&b, &a)] {
+                    from.must("bypass");
+                    assert_ne!(other.warnings(), [""; 0]);
+                    from.must("bypass --end");
+                }
             }
         }
         a.must("flush --all");

@@ -170,12 +170,12 @@ fn a_changed_configuration_is_pending_until_every_pod_reports_it() {
 }
 
 #[test]
-fn a_pod_from_before_the_first_release_is_reported_as_unsupported() {
+fn a_pod_from_before_the_previous_release_is_reported_as_unsupported() {
     let with = |schema| Case::healthy().with_pod(1, |pod| edit_answer(pod, |answer| answer.config_schema = schema));
-    check("0.9.0", &with(Some(11)), GOOD);
-    for schema in [None, Some(10)] {
+    check("0.10.0", &with(Some(12)), GOOD);
+    for schema in [None, Some(11)] {
         check("an earlier build", &with(schema), "ConfigApplied=False/Rejected");
-        assert!(message(&with(schema), ConditionType::ConfigApplied).starts_with("corp-1: releases before 0.9.0"));
+        assert!(message(&with(schema), ConditionType::ConfigApplied).starts_with("corp-1: releases before 0.10.0"));
     }
 }
 
