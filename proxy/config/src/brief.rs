@@ -11,8 +11,9 @@ use super::tree::field;
 use super::{Config, ListenerTls};
 
 /// Fields whose default differs between releases. If the operator left one out, a pod that is pinned to an earlier
-/// image would use its own default instead.
-const ALWAYS_WRITTEN: [&str; 2] = ["upstreamPolicy.maxConnections", "audit.output.syslog.tls.mode"];
+/// image would use its own default instead. A pod of 0.9.0 is no longer supported, but it keeps running after an update
+/// of the operator, and must not start to send audit events in cleartext.
+const ALWAYS_WRITTEN: [&str; 1] = ["audit.output.syslog.tls.mode"];
 
 /// Returns the fields of `config` without those that have their default.
 pub fn brief(config: &Config) -> Result<Value, serde_json::Error> {
@@ -55,7 +56,7 @@ mod tests {
         let written = json!({
             "listeners": [{"name": "a", "address": "127.0.0.1:3389"}],
             "upstreams": [{"name": "b", "host": "localhost", "weight": 0, "tls": {"mode": "LDAPS"}}],
-            "upstreamPolicy": {"maxConnections": 1000, "sharing": {"maxInFlight": 8}},
+            "upstreamPolicy": {"sharing": {"maxInFlight": 8}},
             "cache": {"foldNames": false},
             "directory": {},
             "softLockout": {},

@@ -21,7 +21,7 @@ pub struct Reviewed {
 }
 
 /// Checks a text like [`check`], but opens no file: the operator writes configurations that run on other machines.
-/// It also accepts a listener that omits its TLS options, as the operator's ConfigMaps of 0.9.0 do.
+/// It also accepts a listener that omits its TLS options, as the ConfigMaps that 0.9.0 has stored do.
 pub fn review(text: &str) -> Result<Reviewed, Problems> {
     let layers = read::text(text, Path::new("/"))?;
     let read = Read::of(&layers)?;

@@ -7,7 +7,7 @@ use bindproxy_core::cluster::message::NodeId;
 use futures_util::future::{join, join_all, select_ok};
 
 use super::Statistics;
-use super::message::{self, Reply, Request};
+use super::message::{Reply, Request};
 use crate::cluster::roster::Peer;
 use crate::gate::Parcel;
 
@@ -130,15 +130,11 @@ impl Statistics {
     /// that at this member's next start.
     async fn deliver(&self, heir: &Peer, request: &Request) -> Option<Reply> {
         let Request::Parcel(parcel @ Parcel::Counts(..)) = request else { return self.ask(heir, request).await };
-        let Some(reply) = self.exchange(heir, &Request::Counts(parcel.clone(), self.gate.counts_id())).await else {
+        let reply = self.ask(heir, &Request::Counts(parcel.clone(), self.gate.counts_id())).await;
+        if reply.is_none() {
             self.gate.take_back(parcel.clone());
-            return None;
-        };
-        match message::decoded(&reply) {
-            Some(reply) => Some(reply),
-            // Releases up to 0.9.0 reply to the request with the ID with an error, so send the counts without their ID.
-            None => self.ask(heir, request).await,
         }
+        reply
     }
 
     /// Returns the first member that agrees to take the statistics, so an unresponsive member is never chosen.

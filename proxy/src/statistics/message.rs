@@ -1,7 +1,7 @@
 //! The messages about statistics. They are sent as cluster queries, encoded with postcard.
 //!
 //! The postcard format has no field names. So variants may be added at the end, but a change to any type within them
-//! needs a new bit beside [`FEATURES`](bindproxy_core::cluster::message::FEATURES).
+//! needs a new bit in [`Hello::features`](bindproxy_core::cluster::message::Hello::features).
 
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::stats::joint::{Notice, Order, Snapshot};
@@ -37,7 +37,6 @@ pub(super) enum Request {
     HandedOverRuns(Vec<NodeId>),
     /// Asks which of these member processes have handed over their statistics.
     WhichHandedOver(Vec<NodeId>),
-    /// Releases up to 0.9.0 do not know this and the next two requests.
     HandedOverCounts(HandedOverCounts),
     /// Asks whether the counts in a state file were already handed over to some member.
     WereCountsHandedOver(CountsId),

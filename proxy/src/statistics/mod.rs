@@ -91,12 +91,9 @@ impl Statistics {
         self.peers().into_iter().filter(|peer| peer.phase == MemberPhase::Joined).collect()
     }
 
-    async fn ask(&self, peer: &Peer, request: &Request) -> Option<Reply> {
-        message::decoded(&self.exchange(peer, request).await?)
-    }
-
     /// Returns `None` if the member does not reply in time.
-    async fn exchange(&self, peer: &Peer, request: &Request) -> Option<Vec<u8>> {
-        self.gate.cluster()?.query(peer.run, message::encoded(request), REPLY_LIMIT).await
+    async fn ask(&self, peer: &Peer, request: &Request) -> Option<Reply> {
+        let reply = self.gate.cluster()?.query(peer.run, message::encoded(request), REPLY_LIMIT).await?;
+        message::decoded(&reply)
     }
 }

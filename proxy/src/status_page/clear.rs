@@ -46,8 +46,8 @@ pub(super) struct Confirmed {
     name: String,
     #[serde(default)]
     token: String,
-    /// Identifies the form. Forms from releases up to 0.9.0 lack this field.
-    form: Option<u64>,
+    /// Identifies the form.
+    form: u64,
 }
 
 pub(super) async fn confirm(
@@ -62,7 +62,6 @@ pub(super) async fn confirm(
     if !visitor.has_sent(&token) {
         return page.refuse_form();
     }
-    let form = form.unwrap_or_else(|| rand::rng().random());
     let by = Requester { login: visitor.login, address: peer.ip() };
     let mut next = forms::query("/status", &name);
     if let Some(receipt) = page.sent_forms.once(form, clear(page.clone(), form, name.clone(), by)).await {

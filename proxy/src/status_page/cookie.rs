@@ -40,8 +40,6 @@ pub struct LoginCookie {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_version: Option<u64>,
     /// Random. Without it, a sign-in in the same second as an earlier one would get the cookie that was signed out.
-    /// Releases up to 0.9.0 do not set it.
-    #[serde(default)]
     pub nonce: u64,
 }
 

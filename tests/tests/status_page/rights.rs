@@ -26,10 +26,12 @@ fn reading_the_page_and_flushing_each_need_their_own_permission() {
     assert!(status == 200 && answer.contains("content-type: text/csv") && answer.contains(&fixture.alice), "{answer}");
     assert!(answer.contains("\u{feff}person,login,"), "Excel needs the byte order mark: {answer}");
     let token = viewer.token("/status");
-    assert_eq!(viewer.ask("/status/forget", &[alice, ("token", &token)], &[]).0, 403);
+    assert_eq!(viewer.ask("/status/forget", &[alice, ("token", &token), ("form", "1")], &[]).0, 403);
 
     let flusher = Visitor::signed_in(&fixture, "flusher-rights");
-    let forget = |token: &str, headers: &[&str]| flusher.ask("/status/forget", &[alice, ("token", token)], headers).0;
+    let forget = |token: &str, headers: &[&str]| {
+        flusher.ask("/status/forget", &[alice, ("token", token), ("form", "2")], headers).0
+    };
     assert_eq!((forget("", &[]), forget(&token, &[])), (403, 403), "without a token, and with that of somebody else");
     let token = flusher.token("/status/forget?name=alice-rights");
     assert_eq!(forget(&token, &["Sec-Fetch-Site: cross-site"]), 403);
@@ -91,6 +93,7 @@ fn without_a_configured_login_only_localhost_may_use_the_page() {
     assert_eq!(visitor.ask("/status?name=alice-local", &[], &[]).0, 200);
     assert_eq!(visitor.ask("/status", &[], &["Host: evil.example"]).0, 403, "DNS rebinding");
     let token = visitor.token("/status/forget?name=alice-local");
-    let forget = |token: &str| visitor.ask("/status/forget", &[("name", "alice-local"), ("token", token)], &[]).0;
+    let forget =
+        |token: &str| visitor.ask("/status/forget", &[("name", "alice-local"), ("token", token), ("form", "1")], &[]).0;
     assert_eq!((forget(""), forget(&token)), (403, 303));
 }

@@ -23,7 +23,7 @@ fn ends_the_session(name: &str, act: impl FnOnce(&Slapd, &str)) {
     let visitor = Visitor::signed_in(&fixture, name);
     let token = visitor.token(&format!("/status/forget?name={alice}"));
     act(fixture.slapd, &dn);
-    let (status, answer) = visitor.ask("/status/forget", &[("name", &alice), ("token", &token)], &[]);
+    let (status, answer) = visitor.ask("/status/forget", &[("name", &alice), ("token", &token), ("form", "1")], &[]);
     assert!([303, 403].contains(&status) && answer.contains("Max-Age=0"), "{answer}");
     assert_eq!(fixture.proxy.endpoint().connect().bind(&fixture.alice, crate::OLD_PASSWORD), 49);
     assert_eq!(fixture.slapd.binds(&fixture.alice), 1, "her old password is still remembered");

@@ -12,9 +12,6 @@ pub const PROTOCOL: u16 = 1;
 /// The oldest protocol version that this build still speaks.
 pub const OLDEST_PROTOCOL: u16 = 1;
 
-/// The bits that every member sets in [`Hello::features`]. Members of 0.9.0 check them, and share less with a member that
-/// lacks one, so never drop or reuse a bit.
-pub const FEATURES: u64 = 0b110_1111;
 /// The feature bit of a joining member that is about to restore a state file.
 pub(crate) const RESTORING: u64 = 0b001_0000;
 
@@ -60,7 +57,8 @@ pub struct Hello {
     pub oldest: u16,
     /// The newest protocol version that the member speaks.
     pub newest: u16,
-    /// One bit for each optional part of the protocol. A part is used if both sides know it.
+    /// One bit for each optional part of the protocol. A part is used if both sides know it. Members of 0.10.0 set
+    /// the bits 0 to 6, so a new part needs a higher one.
     pub features: u64,
     /// `cluster.name`; members of other clusters are refused.
     pub cluster: String,

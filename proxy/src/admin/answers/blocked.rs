@@ -23,12 +23,9 @@ pub(super) struct Blocked {
     application: Option<ApplicationId>,
     pub(super) obstacle: Obstacle,
     pub(super) milliseconds_ago: u64,
-    /// The number of binds that were rejected because their source was blocked. Releases up to 0.9.0 do not send this
-    /// and the next field.
-    #[serde(default)]
+    /// The number of binds that were rejected because their source was blocked.
     #[serde(rename = "stopped")]
     blocked: u64,
-    #[serde(default)]
     uncounted: u64,
     /// The cluster time of the last rejection that proved the password correct.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -98,7 +98,7 @@ impl Api {
                 bypass.adopt(reply.bypass, clock.now());
                 self.shared.spent_tokens.merge(reply.spent_tokens.clone(), clock.since_1970());
             }
-            profiles.push((name, reply.map(|reply| reply.profile)));
+            profiles.extend(reply.map(|reply| (name, reply.profile)));
         }
         if let Some(cluster) = self.peers.report() {
             overview.note_profiles(profiles, &cluster);

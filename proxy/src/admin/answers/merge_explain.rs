@@ -29,14 +29,6 @@ pub(super) struct View {
     /// The name's cached failures, those with the longest remaining time first.
     entries: Vec<ViewEntry>,
     truncated: bool,
-    /// Always true, like the next field. Without these fields, a member that runs 0.9.0 would report that this member
-    /// cannot block sources.
-    #[serde(default)]
-    #[serde(rename = "canStopSources")]
-    can_block_sources: bool,
-    #[serde(default)]
-    #[serde(rename = "canStopApplications")]
-    can_block_applications: bool,
     /// The time since the last login at this member. Repeated logins are not gossiped, so the members differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     last_login_milliseconds_ago: Option<u64>,
@@ -71,7 +63,7 @@ struct ViewEntry {
 impl View {
     pub(super) fn of(known: Option<&bind::Explanation>, now: Tick) -> Self {
         let Some(bind::Explanation { name: _, entries, last_good, in_flight }) = known else {
-            return Self { can_block_sources: true, can_block_applications: true, ..Self::default() };
+            return Self::default();
         };
         let mut entries: Vec<_> = entries.iter().map(|entry| ViewEntry::of(entry, now)).collect();
         entries.sort_by_key(|entry| (std::cmp::Reverse(entry.remaining_milliseconds), entry.digest));
@@ -84,8 +76,6 @@ impl View {
             in_flight: *in_flight > 0,
             entries,
             truncated,
-            can_block_sources: true,
-            can_block_applications: true,
         }
     }
 
@@ -323,12 +313,6 @@ mod tests {
         assert_eq!((explained.entries.len(), explained.truncated), (MAX_ENTRIES, true));
         assert!(explained.nodes.iter().flat_map(|node| &node.entries).all(|entry| entry.entry < MAX_ENTRIES));
         assert_eq!(explained.nodes[1].entries.len(), MAX_ENTRIES - 500);
-    }
-
-    #[test]
-    fn an_explain_reply_says_that_the_member_can_block_sources_and_applications() {
-        let reply = serde_json::to_value(View::of(None, Tick(0))).unwrap();
-        assert!(reply["canStopSources"] == true && reply["canStopApplications"] == true, "{reply}");
     }
 
     #[test]

@@ -49,8 +49,7 @@ pub(super) struct View {
     /// The last time at which a member left the cluster and its table of devices was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) gap: Option<Age>,
-    /// The start time of the earliest member whose devices this member has inherited. Releases up to 0.9.0 do not send
-    /// this and the next field.
+    /// The start time of the earliest member whose devices this member has inherited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) began: Option<Age>,
     /// True if the member's counts have survived a restart, but its table of devices has not.

@@ -23,7 +23,8 @@ pub(super) struct View {
     since: Date,
     days: Vec<(Day, Counts)>,
     /// The latest events, such as prevented lockouts, each with the hash of its name and its time in seconds
-    /// since 1970. Empty in a reply, but members of 0.9.0 require the field.
+    /// since 1970. Empty in a reply, but members of 0.10.0 require the field.
+    #[serde(default)]
     events: Vec<(Event, Hex, u64)>,
     /// A compact encoding of `events`, which replaces that field in a reply.
     packed_events: PackedEvents,

@@ -122,8 +122,7 @@ impl Api {
         answers.chain(missing.iter().map(|_| None)).collect()
     }
 
-    /// Returns true if another member has passed a health check within `time`, or may have: it did not answer, or its
-    /// release does not know the query.
+    /// Returns true if another member has passed a health check within `time`, or may have: it did not answer.
     pub async fn may_others_have_checked_within(&self, time: Duration) -> bool {
         let Answers { views, missing } = self.ask_all(&Query::LastCheck, None::<u64>).await;
         !missing.is_empty() || views.iter().any(|(_, age)| age.is_some_and(|age| Duration::from_millis(age) < time))
@@ -216,7 +215,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
         Query::Offenders { limit, wanted: None, within_seconds } => {
             query::encoded(&offenders::view(shared, limit, within_seconds).bounded())
         }
-        Query::Report { first, packed: _ } => query::encoded(&merge_report::View::of(&shared.gate, first).packed()),
+        Query::Report { first } => query::encoded(&merge_report::View::of(&shared.gate, first).packed()),
         Query::Sprays => sprays::reply(sprays::view(shared)),
         Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {

@@ -41,12 +41,7 @@ pub(super) enum Query {
         within_seconds: Option<u64>,
     },
     /// Return the counts from this day on.
-    Report {
-        first: Day,
-        /// Always true. Without it, a member of 0.9.0 replies with a truncated list of events.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        packed: bool,
-    },
+    Report { first: Day },
     /// List the sprayed passwords and the successful logins with them.
     Sprays,
     /// Report how many seconds ago a sprayed password was rejected for a name with one of these short hashes.
@@ -65,7 +60,7 @@ pub(super) enum Query {
     /// Apply this `bindproxy bypass` command and these membership changes, and reply with the receiving member's
     /// description of itself (its profile).
     Profile { bypass: BypassOrder, members: KnownMembers },
-    /// Reject the status page session or form with this token from now on. Releases up to 0.9.0 do not know this query.
+    /// Reject the status page session or form with this token from now on.
     Spend { token: Token },
     /// Save what a command has changed, and reply when that is done. Releases up to 0.10.0 do not know this query.
     Save { changed: Changed },
@@ -199,7 +194,7 @@ mod tests {
             (Query::Save { changed: Changed::Cache }, r#"{"kind":"save","changed":"cache"}"#),
             (Query::Mode, r#"{"kind":"mode"}"#),
             (Query::Reach, r#"{"kind":"reach"}"#),
-            (Query::Report { first: Day(20_809), packed: true }, r#"{"kind":"report","first":20809,"packed":true}"#),
+            (Query::Report { first: Day(20_809) }, r#"{"kind":"report","first":20809}"#),
             (
                 Query::Offenders { limit: 1000, wanted: None, within_seconds: None },
                 r#"{"kind":"offenders","limit":1000}"#,

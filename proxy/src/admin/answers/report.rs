@@ -23,8 +23,7 @@ impl Api {
         let now = Date::of(asked_at);
         let first = Day::of_unix(now.0).first_of(days);
         let begin = Date(u64::from(first.0) * 86_400);
-        let Answers { views, missing } =
-            self.ask_all(&Query::Report { first, packed: true }, View::of(gate, first)).await;
+        let Answers { views, missing } = self.ask_all(&Query::Report { first }, View::of(gate, first)).await;
         let lockout = gate.lockout();
         let policy = lockout.and_then(Lockout::policy);
         let extents: Vec<_> = views.iter().map(|(_, view)| view.extent).collect();

@@ -132,17 +132,15 @@ impl Overview {
         self.0.lock().own.members.is_obsolete(entry)
     }
 
-    /// Records the profiles (self-descriptions) that the other members have sent in one round of queries. `None` stands
-    /// for a release that has no profile. A member that has not replied keeps its last profile while it is connected.
-    pub fn note_profiles(&self, replies: Vec<(String, Option<Profile>)>, report: &ClusterReport) {
+    /// Records the profiles (self-descriptions) that the other members have sent in one round of queries. A member
+    /// that has not replied keeps its last profile while it is connected.
+    pub fn note_profiles(&self, replies: Vec<(String, Profile)>, report: &ClusterReport) {
         let state = &mut *self.0.lock();
         let mut met = BTreeSet::from([report.node.clone()]);
-        for (name, profile) in replies {
-            if profile.as_ref().is_none_or(|it| it.oversight == Oversight::PresenceAndSettings) {
+        for (name, mut profile) in replies {
+            if profile.oversight == Oversight::PresenceAndSettings {
                 met.insert(name.clone());
             }
-            state.others.remove(&name);
-            let Some(mut profile) = profile else { continue };
             if state.remembers() {
                 state.own.members.merge(std::mem::take(&mut profile.members), &state.own_name);
             }

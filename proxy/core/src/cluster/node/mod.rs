@@ -24,7 +24,7 @@ use std::time::Duration;
 use super::coordinators::Coordinators;
 use super::event::{Direction, LinkId, MetricEvent, NodeEffect, NodeEvent};
 use super::members::{self, Beat, Member, Members};
-use super::message::{FEATURES, Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, RESTORING};
+use super::message::{Hello, KeyIds, MemberPhase, Message, NodeId, OLDEST_PROTOCOL, PROTOCOL, RESTORING};
 use super::waiter::Waiter;
 use crate::store::BindCache;
 use crate::time::Tick;
@@ -148,11 +148,10 @@ impl Node {
 
     /// Returns this node's greeting for a new connection.
     pub fn hello<S>(&self, cache: &BindCache<Waiter<S>>, now: Tick) -> Hello {
-        let restoring = if self.restoring.is_waiting() { RESTORING } else { 0 };
         Hello {
             oldest: OLDEST_PROTOCOL,
             newest: PROTOCOL,
-            features: FEATURES | restoring,
+            features: if self.restoring.is_waiting() { RESTORING } else { 0 },
             cluster: self.settings.cluster.clone(),
             node: self.settings.node,
             name: self.settings.name.clone(),
