@@ -79,7 +79,7 @@ fn a_trusted_reverse_proxy_signs_users_in_by_a_header() {
     assert_eq!(visitor.ask("/status", &[], &[]).0, 403);
     let (status, answer) = visitor.ask("/status?name=alice-forwarded", &[], &jonas);
     assert!(status == 200 && answer.contains("<span>jonas</span>") && !answer.contains("Sign out"), "{answer}");
-    assert_eq!(visitor.ask("/status/forget", &[("name", "alice-forwarded")], &jonas).0, 403);
+    assert_eq!(visitor.ask("/status/forget", &[("name", "alice-forwarded"), ("form", "1")], &jonas).0, 403);
     // The same header from an address that is not the reverse proxy's.
     let fields = fields.replace("127.0.0.1", "127.0.0.2");
     let fixture = Fixture::with("forged", &fields);

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use bindproxy_tests::kubernetes::Namespace;
 use bindproxy_tests::kubernetes::bind_proxy::PATIENCE;
-use bindproxy_tests::kubernetes::kubectl::{kubectl_with_input, must};
+use bindproxy_tests::kubernetes::kubectl::{kubectl, kubectl_with_input};
 use bindproxy_tests::releases;
 use bindproxy_tests::scratch::Scratch;
 
@@ -56,7 +56,8 @@ impl<'a> OldManifests<'a> {
         let definition: Value = serde_saphyr::from_str(&text).unwrap();
         let patch = json!({"spec": {"versions": definition["spec"]["versions"]}});
         let patch = self.folder.write("definition.json", patch.to_string());
-        must(&["patch", "crd", CRD, "--type=merge", "--patch-file", patch.to_str().unwrap()]);
+        let answer = kubectl(&["patch", "crd", CRD, "--type=merge", "--patch-file", patch.to_str().unwrap()]);
+        assert!(answer.done, "{}", answer.errors);
 
         // The API server takes a moment to use the changed schema.
         let spec = json!({"upstreams": [{"name": "dc1", "host": "dc1.invalid"}]});
