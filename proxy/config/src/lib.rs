@@ -48,6 +48,7 @@ mod source;
 mod spraying;
 mod status_page;
 mod syntax;
+mod tags;
 pub mod text_file;
 mod tls;
 mod tree;

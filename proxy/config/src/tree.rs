@@ -11,7 +11,7 @@ use serde_saphyr::options::{DuplicateKeyPolicy, NonFiniteFloatPolicy};
 
 use super::limit::{self, MAX_FIELDS, MAX_NAME_BYTES, MAX_PATH_BYTES, MAX_TEXT_BYTES};
 use super::problem::Problem;
-use super::syntax;
+use super::{syntax, tags};
 
 /// A YAML node. Repeated keys of a mapping are kept, so that they can be reported.
 #[derive(Clone, Debug, PartialEq)]
@@ -44,6 +44,7 @@ pub(crate) fn parse(text: &str) -> Result<Node, Problem> {
     }
     let text = syntax::with_plain_spaces(text);
     limit::check_aliases(&text)?;
+    let text = tags::with_standard_tags(text);
     let root = parse_within(&text, limit::of_file())?;
     root.check_names()?;
     Ok(root)
@@ -303,6 +304,23 @@ mod tests {
     fn a_numeric_base_prefix_may_be_upper_or_lower_case() {
         for port in ["0x185", "0X185", "0o605", "0O605", "0b110000101", "0B110000101"] {
             assert_eq!(map(&format!("port: {port}\n")), [("port".into(), Node::Integer(389))], "{port}");
+        }
+    }
+
+    #[test]
+    fn a_type_tag_may_have_one_exclamation_mark_or_two() {
+        for (tagged, expected) in [
+            ("!str 123", Node::Text("123".into())),
+            ("!str true", Node::Text("true".into())),
+            ("!int '389'", Node::Integer(389)),
+            ("!bool 'true'", Node::Bool(true)),
+            ("!null ''", Node::Null),
+            ("!binary ZGMx", Node::Text("dc1".into())),
+        ] {
+            let fields = map(&format!("ä: {tagged} # !str\nb: &b !{tagged}\nc: [&c {tagged}, '!str 1']\n"));
+            let values: Vec<Node> = fields.into_iter().map(|(_, value)| value).collect();
+            let list = Node::List(vec![expected.clone(), Node::Text("!str 1".into())]);
+            assert_eq!(values, [expected.clone(), expected, list], "{tagged}");
         }
     }
 

@@ -147,6 +147,17 @@ mod tests {
         assert_eq!(encoded(&messages), [MARK, 9, 1, 7, 10, 1, 7, 5, 1, 7]);
     }
 
+    #[test]
+    fn the_encoding_of_the_messages_about_handed_over_counts_is_stable() {
+        let messages = json!([
+            {"HandedOverCounts": {"ids": [300], "since": 5, "crashed": null}},
+            {"WereCountsHandedOver": 300},
+            {"Counts": [{"Events": []}, 7]},
+        ]);
+        let messages: [Request; 3] = serde_json::from_value(messages).unwrap();
+        assert_eq!(encoded(&messages), [MARK, 11, 1, 0xAC, 2, 1, 5, 0, 12, 0xAC, 2, 13, 1, 0, 7]);
+    }
+
     proptest! {
         #[test]
         fn no_damaged_message_makes_its_receiver_panic(number in 0_usize..11, at: usize, byte: u8) {

@@ -100,6 +100,30 @@ fn cluster_lockout_counts_and_device_statistics_survive_a_rolling_update_and_sca
 }
 
 #[test]
+#[cfg_attr(lacks = "history", ignore = "needs the history of git")]
+fn members_of_this_build_and_of_the_previous_release_add_up_and_hand_over_their_statistics() {
+    let mut site = Site::start(2, "Enforce");
+    let began = site.counted_since();
+    let previous = releases::previous().binary();
+    let mut users = Vec::new();
+    for (member, program) in [(1, &previous), (0, &previous), (1, &binary()), (0, &binary())] {
+        site.members[member].set_program(program);
+        site.members[member].restart();
+        site.wait_until_whole();
+        let added = site.add_people(&format!("owner-{}", users.len()), 4);
+        site.poll(&added, 6);
+        users.extend(added);
+        wait::until_true("the lockouts", SOON, || site.report()["total"]["lockoutsPrevented"] == users.len());
+        assert_eq!(site.failed_binds(), 6 * users.len() as u64);
+        for dn in &users {
+            let phone = &site.explain(dn)["devices"][0];
+            assert_eq!(json!([phone["source"], phone["suppressed"], phone["forwarded"]]), json!([PHONE, 5, 1]));
+        }
+    }
+    assert!(is_as_early(site.counted_since(), began));
+}
+
+#[test]
 fn statistics_lost_in_a_crash_are_still_reported_as_missing_after_the_next_rolling_update() {
     let mut site = Site::start(3, "Enforce");
     let began = site.counted_since();
