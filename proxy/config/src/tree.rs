@@ -209,6 +209,15 @@ impl<'de> Visitor<'de> for NodeVisitor {
         Ok(Node::Integer(value.into()))
     }
 
+    /// No field takes a number beyond 64 bits, so it is only needed for the message that says so.
+    fn visit_i128<E>(self, value: i128) -> Result<Node, E> {
+        Ok(Node::Float(value as f64))
+    }
+
+    fn visit_u128<E>(self, value: u128) -> Result<Node, E> {
+        Ok(Node::Float(value as f64))
+    }
+
     fn visit_f64<E>(self, value: f64) -> Result<Node, E> {
         Ok(Node::Float(value))
     }
