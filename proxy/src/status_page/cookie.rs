@@ -160,8 +160,8 @@ mod tests {
     }
 
     #[test]
-    fn a_login_cookie_of_an_earlier_release_is_still_accepted() {
-        let content = r#"{"login":"jonas","dn":"uid=jonas,dc=example","role":"Viewer","ends":100}"#;
+    fn a_login_cookie_of_the_previous_release_is_still_accepted() {
+        let content = r#"{"login":"jonas","dn":"uid=jonas,dc=example","role":"Viewer","ends":100,"nonce":0}"#;
         let expected = LoginCookie { password_version: None, ..login(Role::Viewer) };
         assert_eq!(serde_json::from_str::<LoginCookie>(content).unwrap(), expected);
     }
