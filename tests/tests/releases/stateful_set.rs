@@ -12,9 +12,12 @@ use serde_json::{Value, json};
 use crate::bind_proxies::{current_crd, released_crd, schema_of, validated};
 use crate::files::documents;
 
-/// The hash of the settings that require a pod restart, for the minimal BindProxy. It is the same in every release, but
-/// the releases' golden files contain only a placeholder.
-const MINIMAL_RESTART_HASH: &str = "f328b9114fb9495c";
+/// Returns the hash of the settings that require a pod restart, for the minimal BindProxy that `release` has stored. The
+/// releases' golden files contain only a placeholder.
+fn minimal_restart_hash(release: Release) -> &'static str {
+    // The default listener of 0.9.0 accepts cleartext.
+    if release == releases::all()[0] { "f328b9114fb9495c" } else { "948c140beabd4816" }
+}
 
 const IMMUTABLE: [&str; 5] =
     ["selector", "serviceName", "podManagementPolicy", "revisionHistoryLimit", "volumeClaimTemplates"];
@@ -23,7 +26,7 @@ const IMMUTABLE: [&str; 5] =
 fn before_and_after(release: Release) -> (Value, Value) {
     let golden = documents(&release.file("operator/tests/golden/minimal.yaml"));
     let mut before = golden.into_iter().find(|object| object["kind"] == "StatefulSet").unwrap();
-    before["spec"]["template"]["metadata"]["annotations"][RESTART_HASH] = MINIMAL_RESTART_HASH.into();
+    before["spec"]["template"]["metadata"]["annotations"][RESTART_HASH] = minimal_restart_hash(release).into();
     let object = json!({
         "apiVersion": "bindproxy.io/v1alpha1",
         "kind": "BindProxy",
@@ -57,7 +60,8 @@ fn the_immutable_stateful_set_fields_are_the_same_as_in_each_release() {
 #[test]
 #[cfg_attr(lacks = "history", ignore = "needs the history of git")]
 fn an_update_of_the_operator_replaces_no_pod_with_a_pinned_image() {
-    let release = releases::previous();
-    let (before, after) = before_and_after(release);
-    assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");
+    for release in releases::all() {
+        let (before, after) = before_and_after(release);
+        assert_eq!(after["spec"]["template"], before["spec"]["template"], "the pods of {release} would be replaced");
+    }
 }
