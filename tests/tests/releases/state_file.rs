@@ -1,6 +1,9 @@
 //! The state file of a site with names in several writing systems, as this build writes it.
 //!
-//! This same scenario wrote the state file fixture of each release, which the tests of `server::state_file` open.
+//! This scenario wrote each release's fixtures of the state file and its copy in memory, which the tests of
+//! `server::state_file` open.
+
+use std::path::{Path, PathBuf};
 
 use bindproxy_tests::proxy::Configuration;
 use bindproxy_tests::scratch::Scratch;
@@ -12,25 +15,34 @@ use crate::fixtures;
 
 const KEY: &str = "MDEyMzQ1Njc4OWFiY2RlZmdoaWprbG1ub3BxcnN0dXY=\n";
 
+fn only_entry(folder: &Path) -> PathBuf {
+    std::fs::read_dir(folder).unwrap().next().unwrap().unwrap().path()
+}
+
 #[test]
 fn a_restart_keeps_the_cached_correct_and_incorrect_passwords_of_names_in_each_writing_system() {
     let slapd = Slapd::start(&Settings::default());
     let names = ["Olga", "Özlem", "Иван Петров", "Ann  Lee"].map(|user| slapd.add_user(user, "right"));
     let files = Scratch::new("state");
     let (key, state) = (files.write("hash.key", KEY), files.join("state"));
+    let memory = tempfile::tempdir_in("/dev/shm").unwrap();
     let configuration = Configuration::in_front_of(&slapd.endpoint())
         .section("cache", &format!("keyFile: {}, stateFile: {}", key.display(), state.display()))
         .section("directory", "")
-        .section("softLockout", "reserve: 2");
+        .section("softLockout", "reserve: 2")
+        .variable("RUNTIME_DIRECTORY", memory.path());
 
     let mut proxy = configuration.start();
     for name in &names {
         assert_eq!(["right", "stale", "guess"].map(|password| login(&proxy.endpoint(), name, password)), [0, 49, 49]);
+        // Only a password that a device repeats is written to the disk.
+        assert_eq!([(); 2].map(|()| login(&proxy.endpoint(), name, "stale")), [49; 2]);
     }
     proxy.terminate();
     assert_eq!(proxy.wait(PATIENCE).code(), Some(0));
     fixtures::record("scripts.key", KEY.as_bytes());
     fixtures::record("scripts.state", &std::fs::read(&state).unwrap());
+    fixtures::record("scripts.memory", &std::fs::read(only_entry(&only_entry(memory.path()))).unwrap());
 
     let proxy = configuration.start();
     for name in &names {

@@ -136,20 +136,24 @@ fn restored(key: &[u8], contents: &[u8], now: Tick) -> (BindCache<()>, Vec<Fact>
     (cache, facts)
 }
 
+macro_rules! of {
+    ($release:literal, $written:literal) => {
+        of!($release, "scripts.state", $written)
+    };
+    ($release:literal, $file:literal, $written:literal) => {{
+        // The time just after the file was written, converted from milliseconds since 1970 to a tick.
+        let now = Tick($written - 1_767_225_600_000);
+        let (cache, facts) = restored(
+            include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.key")),
+            include_bytes!(concat!("../../../../tests/golden/", $release, "/", $file)),
+            now,
+        );
+        (cache, facts, now)
+    }};
+}
+
 #[test]
 fn state_files_of_all_releases_restore_the_passwords_of_names_in_every_writing_system() {
-    macro_rules! of {
-        ($release:literal, $written:literal) => {{
-            // The time just after the file was written, converted from milliseconds since 1970 to a tick.
-            let now = Tick($written - 1_767_225_600_000);
-            let (cache, facts) = restored(
-                include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.key")),
-                include_bytes!(concat!("../../../../tests/golden/", $release, "/scripts.state")),
-                now,
-            );
-            (cache, facts, now)
-        }};
-    }
     for (has_records, (cache, facts, now)) in [
         (false, of!("a7f345f", 1_798_319_770_200)),
         (true, of!("d4ffb41", 1_798_319_770_200)),
@@ -162,6 +166,7 @@ fn state_files_of_all_releases_restore_the_passwords_of_names_in_every_writing_s
         (true, of!("a393cdd", 1_798_865_966_150)),
         (true, of!("cc9098f", 1_798_948_717_119)),
         (true, of!("7139fc5", 1_799_100_962_033)),
+        (true, of!("9e9c3f5", "scripts.memory", 1_799_475_994_076)),
     ] {
         assert_eq!(cache.export(0, 1_000, now).facts.len(), facts.len());
         for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
@@ -184,5 +189,16 @@ fn state_files_of_all_releases_restore_the_passwords_of_names_in_every_writing_s
                 assert!(record.held(tags("guess")).is_some(), "{user}");
             }
         }
+    }
+}
+
+#[test]
+fn state_files_of_releases_that_keep_secrets_in_memory_restore_the_old_passwords() {
+    let (cache, _, now) = of!("9e9c3f5", 1_799_475_994_076);
+    for user in ["Olga", "Özlem", "Иван Петров", "Ann  Lee"] {
+        let name = format!("uid={user},ou=people,dc=example,dc=org");
+        let stale = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), b"stale");
+        assert!(cache.shards().stored_verdict(&stale, now).is_some(), "{user}");
+        assert!(cache.record_of(&stale).is_some(), "{user}");
     }
 }
