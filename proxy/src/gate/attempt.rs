@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer, LeaseResult};
-use bindproxy_core::decision::flow::{FirstLookup, Flow};
+use bindproxy_core::decision::flow::{FirstLookup, Flow, Waiters};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
 use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
@@ -174,10 +174,24 @@ impl Attempt {
         }
     }
 
-    /// Lets the next identical bind go to the directory, although this one has no answer yet.
-    pub fn release_waiters(&mut self) {
+    /// Lets identical binds go to the directory, although this one has no answer yet.
+    pub fn release_waiters(&mut self, waiters: Waiters) {
         let mut out = Output::default();
-        self.flow.release_waiters(&self.gate.cache, self.gate.time.now(), &mut out);
+        self.flow.release_waiters(waiters, &self.gate.cache, self.gate.time.now(), &mut out);
+        self.pass_on(out);
+    }
+
+    /// See [`Flow::count_as_failure`].
+    pub fn count_as_failure(&mut self) -> bool {
+        let mut out = Output::default();
+        let is_counted = self.flow.count_as_failure(&self.gate.cache, &mut out);
+        self.pass_on(out);
+        is_counted
+    }
+
+    pub fn stop_counting_as_failure(&mut self) {
+        let mut out = Output::default();
+        self.flow.stop_counting_as_failure(&self.gate.cache, &mut out);
         self.pass_on(out);
     }
 

@@ -115,3 +115,15 @@ fn an_expired_password_does_not_give_a_client_another_login_that_the_connection_
         assert_eq!((client.bind(&dn, RIGHT), client.who_am_i()), (INVALID_CREDENTIALS, identity));
     }
 }
+
+#[test]
+fn idle_clients_with_an_expired_password_leave_connections_for_other_clients() {
+    let slapd = Slapd::shared();
+    let [expired, other] = [add_expired(slapd, "expired-and-idle"), slapd.add_user("beside-expired", RIGHT)];
+    let proxy = Configuration::in_front_of(&slapd.endpoint()).section("upstreamPolicy", "maxConnections: 12").start();
+    let mut idle = [(); 12].map(|()| proxy.endpoint().connect());
+    assert!(idle.iter_mut().all(|client| client.bind(&expired, RIGHT) == INVALID_CREDENTIALS));
+    let mut client = proxy.endpoint().connect();
+    assert_eq!((client.bind(&other, RIGHT), crowd::search(&mut client, &other)), (SUCCESS, SUCCESS));
+    assert_eq!(idle.iter_mut().map(|client| client.who_am_i()).filter(|identity| !identity.is_empty()).count(), 3);
+}

@@ -108,6 +108,8 @@ pub struct UpstreamConnection {
     pub(crate) unread: Vec<u8>,
     /// The permission to keep the connection for longer than a bind takes.
     pub(crate) slot: Option<SessionSlot>,
+    /// Set while a client keeps the connection to change its expired password.
+    pub(crate) expired_login: Option<Arc<()>>,
     bound_as: BoundAs,
     has_carried_bind: bool,
     pub(crate) message_ids: MessageIds,
@@ -146,6 +148,7 @@ impl UpstreamConnection {
             controller: None,
             probe_with_next_search: None,
             slot: None,
+            expired_login: None,
             bound_as,
             has_carried_bind: false,
             message_ids: MessageIds::default(),

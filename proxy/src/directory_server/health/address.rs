@@ -37,6 +37,10 @@ pub enum Observation<'a> {
     BindAnswered { login: Option<&'a [u8]> },
     /// A client's bind has got no answer within `limit`.
     BindTimedOut { login: LoginHash, limit: Duration, policy: &'a HealthCheck, now: ProcessTick },
+    /// An overdue bind has succeeded.
+    AcceptedLate,
+    /// The client of this overdue login is disconnected because the server is suspect.
+    SentAway { login: LoginHash },
     /// A known-good password is rejected. `is_suspect` is true if the negative cache has seen this server reject
     /// known-good passwords for many names.
     RefusedGoodPassword { login: LoginHash, is_suspect: bool, now: ProcessTick },
@@ -113,6 +117,8 @@ impl AddressHealth {
             Observation::BindTimedOut { login, limit, policy, now } => {
                 self.failed_logins.timed_out(login, limit, policy, now);
             }
+            Observation::AcceptedLate => self.failed_logins.accepted_late(),
+            Observation::SentAway { login } => self.failed_logins.sent_away(login),
             Observation::RefusedGoodPassword { login, is_suspect, now } => {
                 self.failed_logins.refused_good_password(login, is_suspect, now);
             }
@@ -181,6 +187,11 @@ impl AddressHealth {
     /// timing out.
     pub fn unanswered_since(&self) -> Option<ProcessTick> {
         self.outage.filter(|outage| outage.last == Failure::Timeout).map(|outage| outage.unanswered_since)
+    }
+
+    /// Returns true if the server has accepted an overdue bind, and has answered no bind in time since.
+    pub fn accepts_slowly(&self) -> bool {
+        self.failed_logins.accepts_slowly()
     }
 
     pub fn has_worked(&self) -> bool {

@@ -58,6 +58,7 @@ pub(super) struct FailedLogins {
     logins: VecDeque<FailedLogin>,
     timeouts_in_a_row: u32,
     has_many_timeouts: bool,
+    accepts_slowly: bool,
     /// The number of "no logon server" answers. The count restarts when no failed login of that kind is on record any
     /// more.
     unchecked_logins: u32,
@@ -73,6 +74,9 @@ struct FailedLogin {
     /// server too, so that it is not evidence against this one.
     symptom: Option<Degradation>,
     at: ProcessTick,
+    /// True if the client was disconnected so that it tries another server. Dovecot first binds as its service account
+    /// again, whose password needs no backend. If that answer ended the suspicion, the login would hang here again.
+    was_sent_away: bool,
 }
 
 /// The server was found to be the cause of failed logins. It is skipped at first, and then on probation: one more
@@ -90,12 +94,15 @@ impl FailedLogins {
     }
 
     pub(super) fn has_timeouts(&self) -> bool {
-        self.timeouts_in_a_row > 0
+        self.timeouts_in_a_row > 0 || self.has_many_timeouts
     }
 
     /// Returns true if so many logins fail here that their results at other servers matter.
     pub(super) fn has_many(&self) -> bool {
-        self.is_suspect || self.has_many_timeouts || self.is_frequent(Degradation::NoLogonServer)
+        self.is_suspect
+            || self.has_many_timeouts
+            || self.is_frequent(Degradation::NoLogonServer)
+            || self.logins.iter().any(|it| it.was_sent_away)
     }
 
     /// Returns true if this login should go to another server.
@@ -110,8 +117,22 @@ impl FailedLogins {
 
     pub(super) fn timed_out(&mut self, login: LoginHash, limit: Duration, policy: &HealthCheck, now: ProcessTick) {
         self.timeouts_in_a_row = self.timeouts_in_a_row.saturating_add(1);
-        self.has_many_timeouts = self.timeouts_in_a_row >= policy.failure_threshold;
+        self.has_many_timeouts |= self.timeouts_in_a_row >= policy.failure_threshold;
         self.failed(login, Degradation::BindsUnanswered(limit), now);
+    }
+
+    pub(super) fn accepts_slowly(&self) -> bool {
+        self.accepts_slowly
+    }
+
+    pub(super) fn accepted_late(&mut self) {
+        self.accepts_slowly = self.has_timeouts();
+    }
+
+    pub(super) fn sent_away(&mut self, login: LoginHash) {
+        if let Some(failed) = self.logins.iter_mut().find(|it| it.login == login && it.symptom.is_some()) {
+            failed.was_sent_away = true;
+        }
     }
 
     pub(super) fn found_no_logon_server(&mut self, login: LoginHash, now: ProcessTick) {
@@ -122,13 +143,14 @@ impl FailedLogins {
     /// Notes that the server has answered a bind, with any result. So it does not hang, and the earlier timeouts were
     /// those of single logins, such as people who did not confirm their second factor.
     pub(super) fn answered(&mut self) {
-        (self.timeouts_in_a_row, self.has_many_timeouts) = (0, false);
-        self.logins.retain(|it| !matches!(it.symptom, Some(Degradation::BindsUnanswered(_))));
+        (self.timeouts_in_a_row, self.has_many_timeouts, self.accepts_slowly) = (0, false, false);
+        self.logins.retain(|it| it.was_sent_away || !matches!(it.symptom, Some(Degradation::BindsUnanswered(_))));
         self.ejection.take_if(|it| matches!(it.degradation, Degradation::BindsUnanswered(_)));
     }
 
     pub(super) fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
         if let Some(degradation) = self.suspected_degradation(login) {
+            self.has_many_timeouts |= matches!(degradation, Degradation::BindsUnanswered(_));
             self.eject(degradation, now);
         }
     }
@@ -138,7 +160,7 @@ impl FailedLogins {
         // standby, and later at the primary, just after the primary has returned to use. That must not take the primary
         // out of use again.
         if self.needs_redispatch(login) || self.degradation().is_some() {
-            self.remember(FailedLogin { login, symptom: None, at: now });
+            self.remember(FailedLogin { login, symptom: None, at: now, was_sent_away: false });
         }
     }
 
@@ -173,7 +195,7 @@ impl FailedLogins {
         if is_relapse && self.is_frequent(symptom) {
             self.eject(symptom, now);
         } else {
-            self.remember(FailedLogin { login, symptom: Some(symptom), at: now });
+            self.remember(FailedLogin { login, symptom: Some(symptom), at: now, was_sent_away: false });
         }
     }
 
@@ -194,7 +216,8 @@ impl FailedLogins {
     /// Returns the degradation that this login would prove if another server accepted it. One failure alone proves
     /// none.
     fn suspected_degradation(&self, login: LoginHash) -> Option<Degradation> {
-        self.logins.iter().find(|it| it.login == login)?.symptom.filter(|symptom| self.is_frequent(*symptom))
+        let failed = self.logins.iter().find(|it| it.login == login)?;
+        failed.symptom.filter(|symptom| failed.was_sent_away || self.is_frequent(*symptom))
     }
 
     fn is_frequent(&self, symptom: Degradation) -> bool {

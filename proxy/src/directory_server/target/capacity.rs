@@ -19,6 +19,8 @@ pub struct Capacity {
     pub slots: Arc<SessionSlots>,
     /// When sessions keep more connections than this, `sharing.mode: WhenNeeded` makes them share connections.
     sharing_threshold: AtomicU32,
+    /// Each connection that a client keeps after the rejection of its expired password holds a clone.
+    expired_logins: Arc<()>,
     pub(crate) candidates: Arc<Candidates>,
     /// Logged-in sessions that use shared connections.
     sharing_logins: AtomicU32,
@@ -35,6 +37,7 @@ impl Capacity {
             overdue_binds: OverdueBinds::default(),
             slots: SessionSlots::new(policy.connections_to_keep()),
             sharing_threshold: AtomicU32::new(policy.sharing_threshold()),
+            expired_logins: Arc::default(),
             candidates: Arc::default(),
             sharing_logins: AtomicU32::new(0),
             sharing_log: LogThrottle::every(Duration::from_secs(3_600)),
@@ -68,6 +71,13 @@ impl Capacity {
     pub fn is_nearly_full(&self) -> bool {
         let usage = self.slots.usage();
         usage.kept >= usage.nearly_all
+    }
+
+    /// Lets a client keep the connection on which its expired password was rejected, unless such clients hold about a
+    /// quarter of them. Most of them only leave it idle, and they cannot share, so they would starve other clients.
+    pub(crate) fn admit_expired_login(&self) -> Option<Arc<()>> {
+        let holders = Arc::strong_count(&self.expired_logins) - 1;
+        (holders * 4 < self.slots.usage().nearly_all as usize).then(|| self.expired_logins.clone())
     }
 
     /// Returns whether one more client can keep a connection without making others share.

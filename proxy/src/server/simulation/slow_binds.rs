@@ -164,7 +164,8 @@ fn a_server_that_is_slow_to_accept_passwords_stays_skipped_despite_its_late_answ
                 response => response,
             }
         };
-        assert_eq!(join_all((0..60).map(log_in)).await, [Success(1); 60]);
+        let responses = join_all((0..60).map(log_in)).await;
+        assert_eq!((&responses[..1], &responses[1..]), (&[Success(0)][..], &[Success(1); 59][..]));
     });
 }
 
@@ -218,4 +219,64 @@ fn an_identical_bind_does_not_wait_for_a_server_that_is_down_beside_a_standby() 
         assert_eq!(responses, [Success(1); 2]);
         assert!(began.elapsed().as_secs() <= 18, "{:?}", began.elapsed());
     });
+}
+
+#[test]
+fn a_client_that_binds_as_its_service_account_first_fails_over_from_a_password_backend_that_hangs() {
+    for site in variants(&Site::of(&[Own; 2])) {
+        simulate(site.clone(), async |run| {
+            pass(20).await;
+            run.directory.backend_delay.set(hangs_at_primary);
+            for expected in [Disconnected, Success(1)] {
+                let mut client = run.members[0].connect();
+                assert_eq!(client.bind("uid=dovecot", CORRECT).await, Success(0), "{site:?}");
+                assert_eq!(client.bind(FIRST_USER, CORRECT).await, expected, "{site:?}");
+            }
+            pass(30).await;
+            assert_eq!(run.members[0].connect().bind("uid=next", CORRECT).await, Success(1), "{site:?}");
+        });
+    }
+}
+
+#[test]
+fn three_slow_rejections_at_once_are_not_repeated_at_the_standby() {
+    for site in variants(&Site::of(&[Own; 2])) {
+        simulate(site.clone(), async |run| {
+            pass(20).await;
+            run.directory.backend_delay.set(rejects_after_12_seconds);
+            let mistype = async |name| run.members[0].connect().bind(name, "typo").await;
+            assert_eq!(join_all(["uid=a", "uid=b", "uid=c"].map(mistype)).await, [REJECTED; 3], "{site:?}");
+        });
+    }
+}
+
+#[test]
+fn no_known_good_password_waits_longer_than_the_request_timeout_for_identical_binds() {
+    for site in variants(&Site::of(&[Own])) {
+        simulate(Site { members: 2, ..site.clone() }, async |run| {
+            pass(20).await;
+            assert_eq!(bind_until_answered(run, 0, CORRECT).await, Success(0));
+            pass(20).await;
+            run.directory.backend_delay.set(hangs_at_primary);
+            let logins = join_all([0, 0, 1, 1].map(|member| bind_until_answered(run, member, CORRECT)));
+            assert!(timeout(Duration::from_secs(14), logins).await.is_err());
+            assert_eq!(binds(run), [0; 5], "{site:?}");
+        });
+    }
+}
+
+#[test]
+fn a_lost_typo_delays_a_first_login_only_for_the_request_timeout() {
+    for site in variants(&Site::of(&[Own])) {
+        simulate(site.clone(), async |run| {
+            pass(20).await;
+            run.directory
+                .backend_delay
+                .set(|_, _, password| if password == "typo" { FOR_EVER } else { Duration::ZERO });
+            let mut lost = run.members[0].connect();
+            assert!(timeout(Duration::from_secs(1), lost.bind(FIRST_USER, "typo")).await.is_err());
+            let login = timeout(Duration::from_secs(10), bind_until_answered(run, 0, CORRECT));
+            assert_eq!(login.await, Ok(Success(0)), "{site:?}");
+        });
+    }
 }

@@ -8,7 +8,7 @@ use futures_util::future::poll_immediate;
 
 use crate::codec::bind::Bind;
 use crate::net::stream::Transport;
-use crate::upstream::routing::Destination;
+use crate::upstream::routing::{Destination, Standing};
 use crate::worker::Worker;
 
 /// A bind counts as slow after this time. It is the shortest `requestTimeoutSeconds`.
@@ -58,7 +58,8 @@ impl Deadline {
         let must_close = destination.target.state.capacity.overdue_binds.add();
         let given_up = async {
             tokio::time::sleep(SLOW_AFTER).await;
-            while !worker.pool.routing.has_given_up_on(&destination, bind, began) && !self.is_over(worker, client) {
+            let is_chosen = || worker.pool.routing.standing_of(&destination, bind, began) == Standing::Chosen;
+            while is_chosen() && !self.is_over(worker, client) {
                 tokio::time::sleep(REVIEW_INTERVAL).await;
             }
         };

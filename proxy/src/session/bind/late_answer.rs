@@ -3,6 +3,7 @@
 //! The directory counts a bind whether or not its client waits. If the answer were not cached, an old password would
 //! fail once more at each attempt.
 
+use bindproxy_core::decision::flow::Waiters;
 use bindproxy_core::decision::step::StepResult;
 
 use super::BindExchange;
@@ -14,6 +15,7 @@ use crate::metrics::UpstreamResult;
 use crate::net::stream::Transport;
 use crate::refusal::Unanswered;
 use crate::session::Session;
+use crate::upstream::routing::Standing;
 
 impl FlowDriver<'_, '_> {
     /// Waits for the answer to a slow bind. Returns `None` if the client should wait no longer.
@@ -34,17 +36,22 @@ impl FlowDriver<'_, '_> {
                 }
                 Waited::Pending(outlook) => outlook,
             };
-            // One lost bind must not stall a service account. Only the next identical bind is forwarded, because all of
-            // them together could lock the account if the password has just been changed.
-            let cache = self.exchange.session.worker.shared.gate.cache();
-            let stalls_logins = outlook.is_overdue && self.attempt.flow.is_known_good(cache);
-            if is_awaited && (outlook.is_server_given_up || stalls_logins) {
-                is_awaited = false;
-                self.attempt.release_waiters();
+            if outlook.standing != Standing::Chosen {
+                // The client may send the bind to another server now, where its own attempt must not throttle it.
+                self.attempt.stop_counting_as_failure();
+                (self.lock, self.slot) = (None, None);
+            } else if outlook.is_overdue && self.lock.is_some() && self.attempt.count_as_failure() {
                 self.lock = None;
-                self.slot = None;
             }
-            if outlook.ends_for_client && self.exchange.has_client {
+            // One lost bind must not stall a service account.
+            let is_known_good = self.attempt.flow.is_known_good(self.exchange.session.worker.shared.gate.cache());
+            let stalls_logins = outlook.is_overdue && is_known_good;
+            if is_awaited && (stalls_logins || outlook.standing != Standing::Chosen) {
+                is_awaited = false;
+                self.attempt.release_waiters(if stalls_logins { Waiters::All } else { Waiters::Next });
+                (self.lock, self.slot) = (None, None);
+            }
+            if self.exchange.has_client && self.exchange.sends_client_away(outlook, !is_known_good) {
                 return None;
             }
         }

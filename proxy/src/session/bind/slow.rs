@@ -17,13 +17,14 @@ use crate::codec::frame::Peek;
 use crate::directory_server::connection::{ExchangeError, PendingBind};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
-use crate::upstream::routing::Destination;
+use crate::upstream::routing::{Destination, Standing};
 
 pub(super) struct SlowBind {
     pending: PendingBind,
     sent_at: ProcessTick,
     /// When the bind was sent or last counted against its server, and that server's answer count at the time.
     counted: (ProcessTick, u64),
+    timeouts: u32,
     /// Set once the bind is overdue. Completes if another client needs the bind's connection.
     must_close: Option<oneshot::Receiver<()>>,
 }
@@ -40,15 +41,14 @@ pub(super) enum Waited {
 #[derive(Clone, Copy)]
 pub(super) struct Outlook {
     pub(super) is_overdue: bool,
-    /// True if the bind would no longer be sent to this server.
-    pub(super) is_server_given_up: bool,
-    /// True if the client should no longer wait.
-    pub(super) ends_for_client: bool,
+    /// True if the bind has timed out often enough to make its server suspect by itself.
+    hangs: bool,
+    pub(super) standing: Standing,
 }
 
 impl SlowBind {
     pub(super) fn new(pending: PendingBind, sent_at: ProcessTick, answers_before: u64) -> Self {
-        Self { pending, sent_at, counted: (sent_at, answers_before), must_close: None }
+        Self { pending, sent_at, counted: (sent_at, answers_before), timeouts: 0, must_close: None }
     }
 
     pub(super) fn is_overdue(&self) -> bool {
@@ -99,7 +99,7 @@ impl BindExchange<'_> {
                 Waited::Answered(message, peek) => return Ok((message, peek)),
                 Waited::Lost => return Err(Unanswered::ConnectionLost),
                 Waited::Closed => return Err(Unanswered::TimedOut),
-                Waited::Pending(outlook) if outlook.ends_for_client => {
+                Waited::Pending(outlook) if self.sends_client_away(outlook, false) => {
                     self.close_overdue();
                     return Err(Unanswered::TimedOut);
                 }
@@ -122,17 +122,35 @@ impl BindExchange<'_> {
                 routing.report_overdue_bind(&own, self.request, timeout, answers_before);
             }
             slow.counted = (now, own.target().state.answer_count());
+            slow.timeouts += 1;
             slow.must_close.get_or_insert_with(|| own.target().state.capacity.overdue_binds.add());
             own.release_slot();
         }
         if now.since(slow.sent_at) >= worker.with_settings(|settings| settings.config.upstream_policy.bind_limit()) {
             return self.close_overdue();
         }
-        let is_overdue = slow.is_overdue();
-        let is_server_given_up = routing.has_given_up_on(&Destination::of(&own), self.request, slow.sent_at);
-        // A few new clients can mark a server down early in a short pause, so that alone disconnects no client.
-        let ends_for_client = (is_overdue && is_server_given_up) || self.deadline.left(&worker).is_zero();
-        Waited::Pending(Outlook { is_overdue, is_server_given_up, ends_for_client })
+        let threshold = worker.with_settings(|settings| settings.config.upstream_policy.health_check.failure_threshold);
+        let standing = routing.standing_of(&Destination::of(&own), self.request, slow.sent_at);
+        Waited::Pending(Outlook { is_overdue: slow.is_overdue(), hangs: slow.timeouts >= threshold, standing })
+    }
+
+    /// Returns true if the client should wait no longer, and prepares for its next attempt in that case.
+    pub(super) fn sends_client_away(&mut self, outlook: Outlook, may_be_typo: bool) -> bool {
+        let worker = self.session.worker.clone();
+        match outlook.standing {
+            // Three slow rejections at once make a healthy server suspect. Each would count again at the standby.
+            Standing::Suspect { accepts_slowly }
+                if outlook.is_overdue && (outlook.hangs || accepts_slowly || !may_be_typo) =>
+            {
+                if let Some(own) = self.session.link.own() {
+                    worker.pool.routing.report_sent_away(&own, self.request);
+                }
+                true
+            }
+            // A few new clients can mark a server down early in a short pause, so that alone disconnects no client.
+            Standing::GivenUp if outlook.is_overdue => true,
+            Standing::Chosen | Standing::Suspect { .. } | Standing::GivenUp => self.deadline.left(&worker).is_zero(),
+        }
     }
 
     fn close_overdue(&mut self) -> Waited {

@@ -17,9 +17,12 @@ impl UpstreamLink {
     pub(super) async fn confirm_expired_login(&mut self, limit: Duration) {
         let login = std::mem::replace(&mut self.login, Login::Anonymous);
         let (Login::Expired(name), Some(Attachment::Own(own, _))) = (&login, &mut self.attached) else { return };
+        own.connection.expired_login = None;
+        let Some(place) = own.target().state.capacity.admit_expired_login() else { return };
         match who_am_i(&mut own.connection, limit).await {
             Ok(Some(identity)) if is_identity_of(&identity, name) => {
                 own.connection.taint();
+                own.connection.expired_login = Some(place);
                 self.login = login;
             }
             Ok(_) => {}

@@ -79,6 +79,12 @@ impl Routing {
         address.note_broken_connection(now);
     }
 
+    /// Notes that the client of an overdue bind is disconnected, so that it sends the bind to another server.
+    #[cold]
+    pub fn report_sent_away(&self, own: &ExclusiveConnection, bind: &Bind) {
+        own.target().observe(own.address(), Observation::SentAway { login: hash_of(bind) });
+    }
+
     /// Notes that an overdue bind was answered after all. Returns true if the answer shows that the server works, and
     /// should be reported like any other.
     ///
@@ -95,6 +101,7 @@ impl Routing {
             target.record_health(Ok(()), policy);
         }
         if result == Some(code::SUCCESS) {
+            target.observe(address, Observation::AcceptedLate);
             return false;
         }
         let is_timeout =

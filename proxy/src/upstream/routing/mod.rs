@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-pub use self::slow_server::Destination;
+pub use self::slow_server::{Destination, Standing};
 use super::check::CheckError;
 use super::check::diagnosis::diagnose;
 use super::removed_servers;

@@ -32,25 +32,33 @@ impl Destination {
     }
 }
 
+/// Whether a bind would still be sent to the server for which it waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// This includes a server that is merely slow. If its client were disconnected, it would send the bind again, and the
+    /// server would count both as failures.
+    Chosen,
+    /// The server is suspect, and another can take this login. It may merely delay its rejections, unless it has been
+    /// seen to accept a password as slowly.
+    Suspect { accepts_slowly: bool },
+    /// The server is gone, or it is down or degraded while another can serve.
+    GivenUp,
+}
+
 impl Routing {
-    /// Returns true if `bind`, which has waited for `destination` since `since`, would no longer be sent there: the
-    /// server is gone, or it is down, degraded, or suspect while another can serve.
-    ///
-    /// A server that is merely slow does not qualify. Its client would send the bind again, and the server would count
-    /// both as failures.
-    pub fn has_given_up_on(&self, destination: &Destination, bind: &Bind, since: ProcessTick) -> bool {
+    /// Returns the standing of `destination` for `bind`, which has waited for it since `since`.
+    pub fn standing_of(&self, destination: &Destination, bind: &Bind, since: ProcessTick) -> Standing {
         let Destination { target, address, route, opened } = destination;
         let targets = self.targets();
         let now = self.now();
         let is_cut_off = |route: &Arc<Route>| targets.advice(route, *opened, now) == Advice::CutOff;
         let is_gone = address.has_lost_request(since, now) && target.state.is_unreachable(now);
         if is_gone || route.as_ref().is_some_and(is_cut_off) {
-            return true;
+            return Standing::GivenUp;
         }
-        let is_fit =
-            target.state.is_healthy() && address.is_healthy() && !address.health().needs_redispatch(hash_of(bind));
-        if is_fit {
-            return false;
+        let is_healthy = target.state.is_healthy() && address.is_healthy();
+        if is_healthy && !address.health().needs_redispatch(hash_of(bind)) {
+            return Standing::Chosen;
         }
         let can_serve = |other: &Arc<Address>| {
             is_alternative(other, address) && {
@@ -63,6 +71,11 @@ impl Routing {
             let addresses = other.state.addresses.listed();
             addresses.is_empty() || addresses.iter().any(can_serve)
         });
-        has_other || self.last_resort(bind).is_some_and(|other| !Arc::ptr_eq(&other.state, &target.state))
+        if has_other || self.last_resort(bind).is_some_and(|other| !Arc::ptr_eq(&other.state, &target.state)) {
+            let accepts_slowly = address.health().accepts_slowly();
+            if is_healthy { Standing::Suspect { accepts_slowly } } else { Standing::GivenUp }
+        } else {
+            Standing::Chosen
+        }
     }
 }

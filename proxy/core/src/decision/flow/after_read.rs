@@ -83,7 +83,7 @@ impl<D: Driver> FlowContext<'_, D> {
                 if let Some(step) = before_repeat.and_then(|_| self.wait_for_budget(record_key)) {
                     return step;
                 }
-                let spent = spent.or(before_repeat);
+                let (spent, is_retry) = (spent.or(before_repeat), is_retry || before_repeat.is_some());
                 let unprotected = self.unprotected_attempt(&record, &read);
                 self.send(Forwarded { spent, is_stale, is_retry, ..self.forwarded(Some(read)) }, unprotected)
             }

@@ -86,6 +86,7 @@ impl Flow {
             spray_evidence: None,
             new_block: None,
             was_throttled: false,
+            counted_in_advance: None,
             has_waited_under_other_key: false,
             stage: Stage::Ended,
         })

@@ -39,6 +39,8 @@ use std::time::Duration;
 use self::judgment::Judgment;
 use self::screen::AccountRead;
 use self::shadow::Shadow;
+use self::slow_bind::UnansweredFailure;
+pub use self::slow_bind::Waiters;
 pub use self::waits::{LOGIN_DRAIN_TIME, max_logins_in_flight};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};
@@ -74,6 +76,8 @@ pub struct Flow {
     spray_evidence: Option<SprayEvidence>,
     new_block: Option<Box<Block>>,
     was_throttled: bool,
+    /// See [`Self::count_as_failure`].
+    counted_in_advance: Option<Box<UnansweredFailure>>,
     /// True once the flow has yielded to an identical bind that was hashed with the other key during a key rotation.
     has_waited_under_other_key: bool,
     stage: Stage,
@@ -172,7 +176,7 @@ struct Forwarded {
     /// against the spare failure.
     spent: Option<u32>,
     is_stale: bool,
-    /// True if the password is known-bad, and is retried before its cached failure has ended.
+    /// True if the password is known-bad, and is retried before its cached failure has ended, or with the spare failure.
     is_retry: bool,
 }
 

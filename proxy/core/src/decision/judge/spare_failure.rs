@@ -4,6 +4,7 @@
 //! for all retries together. A limit on the failure count alone is not enough: retries would fill the count up to that
 //! limit, and the old passwords that arrive afterward would lock the account.
 
+use super::early_retry::LEVEL_AFTER_RETRY;
 use super::evidence::{Evidence, time_since_change};
 use crate::account::{AccountState, PasswordChange, decide};
 use crate::store::record::Validity;
@@ -13,7 +14,8 @@ impl Evidence<'_> {
     /// failed, plus `spare`.
     ///
     /// It does not matter which of those failures still count. Each of those passwords must pass this check before it
-    /// fails again, and any other password adds just its own first failure.
+    /// fails again, and any other password adds just its own first failure. Until some password has failed twice, the
+    /// spare failure is unused, and a higher count is due to failures that bypassed the proxy.
     pub(super) fn fits_verdict(&self, failures: u32, spare: u32) -> bool {
         let Some(state) = self.state.filter(|_| self.is_repeat_of_old_password()) else { return true };
         let others = self.record.failures().filter(|(_, failed)| {
@@ -21,7 +23,9 @@ impl Evidence<'_> {
                 && failed.presented.version == Some(state.password_version)
                 && !self.password.has(failed.presented.password)
         });
-        failures <= others.count() as u32 + spare
+        let is_spare_unused = self.record.failures().all(|(_, failed)| failed.level < LEVEL_AFTER_RETRY)
+            && self.record.failure(self.password).is_some();
+        (spare > 0 && is_spare_unused) || failures <= others.count() as u32 + spare
     }
 
     /// Returns true if the directory has counted a failure of this password, and nothing shows that it is correct.
@@ -52,13 +56,14 @@ impl Evidence<'_> {
         self.shows_any_write() || !(has_other_version || may_precede_change)
     }
 
-    /// Returns true for a password that was correct, and that no visible change has replaced. Its retries are how the
-    /// proxy notices the end of a password backend outage.
+    /// Returns true for a password that was correct, and that no visible change has replaced, or that only a suspect
+    /// server has rejected. Its retries are how the proxy notices the end of a password backend outage.
     fn has_failed_without_change(&self, state: &AccountState) -> bool {
         // A routine login reads nothing, so the password version of the last login may be unknown.
         let was_last_login =
             self.name.was_last_login || self.record.successes().next().is_some_and(|it| self.password.has(it));
-        let is_unexplained = self.record.failure(self.password).is_some_and(|(_, it)| it.validity == Validity::ForTtl);
-        self.record.has_succeeded_under(self.password, state.password_version) || (was_last_login && is_unexplained)
+        let unexplained = self.record.failure(self.password).filter(|(_, it)| it.validity == Validity::ForTtl);
+        self.record.has_succeeded_under(self.password, state.password_version)
+            || unexplained.is_some_and(|(_, it)| was_last_login || it.presented.version == Some(state.password_version))
     }
 }

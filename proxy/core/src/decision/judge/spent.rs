@@ -46,14 +46,15 @@ impl FailureCount<'_> {
     /// Returns the failure count, including the failures in the account's record that the directory's count may lack.
     /// `is_meant` selects those failures by their time.
     fn by_record(&self, is_meant: impl Fn(Tick) -> bool) -> u32 {
-        let counts_per_server = self.state.is_some_and(|state| state.directory.counts_per_server());
+        let mut adds_up = self.state.is_some_and(|state| state.directory.counts_per_server());
         let mut spent = 0_u32;
         for (at, failed) in self.record.failures().filter(|(at, failed)| is_meant(*at) && !self.has_ended(*at, failed))
         {
             // Each domain controller shows only its own failures, but they add up. So once one failure is missing from
             // this controller's count, all later ones come on top of it: one at DC1 and then two at DC2 are three,
-            // although DC2 shows 2.
-            if self.may_be_missing(at, &failed) || (counts_per_server && spent > 0) {
+            // although DC2 shows 2. The same holds after a bind that the directory has not answered yet.
+            if self.may_be_missing(at, &failed) || (adds_up && spent > 0) {
+                adds_up |= failed.shown_by == Some(ServerTag::UNANSWERED);
                 // Two members that failed at the same moment may have stored the same count, so each failure adds at
                 // least one.
                 spent = failed.spent.max(spent.saturating_add(1));

@@ -86,7 +86,7 @@ fn a_failed_password_is_not_retried_if_the_lockout_threshold_is_unknown() {
 }
 
 #[test]
-fn a_first_login_that_a_suspect_server_rejected_is_retried_after_its_ttl() {
+fn a_first_login_that_a_suspect_server_rejected_is_retried_after_each_ttl() {
     let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 5) };
     let names = ["x", "y", "z"];
     names.iter().for_each(|name| _ = site.bind(name, "right"));
@@ -95,7 +95,7 @@ fn a_first_login_that_a_suspect_server_rejected_is_retried_after_its_ttl() {
     assert!(site.cache.suspects("dc"));
     site.unlock();
     site.protection = Site::reading(OpenLdap, 5).protection;
-    assert_eq!(retries(site, |_| {}), [false, true, false, false]);
+    assert_eq!(retries(site, |_| {}), [false, true, true, false]);
 }
 
 #[test]
@@ -153,5 +153,28 @@ fn a_device_adds_two_failures_in_two_weeks_even_if_every_write_looks_like_a_pass
             }
             assert_eq!(site.state.failures, Some(2), "{kind:?}, {password}");
         }
+    }
+}
+
+#[test]
+fn a_failure_that_bypassed_the_proxy_does_not_use_up_the_retry_after_an_account_is_enabled() {
+    let mut site = Site { right: "nothing", ..Site::reading(OpenLdap, 5) };
+    assert!(site.sends(1, "right"));
+    site.fail_elsewhere(1);
+    assert!(is_sent_after_edit(&mut site, "a", "right"));
+}
+
+#[test]
+fn a_first_login_is_retried_after_a_noticed_outage_that_outlasts_its_ttl() {
+    let mut site = Site { protection: Protection::default(), ..Site::reading(OpenLdap, 10) };
+    let names = ["x", "y", "z"];
+    names.iter().for_each(|name| _ = site.bind(name, "right"));
+    site.right = "nothing";
+    names.iter().for_each(|name| _ = site.bind(name, "right"));
+    site.unlock();
+    site.protection = Site::reading(OpenLdap, 10).protection;
+    for attempt in 0..4 {
+        assert!(site.cache.suspects("dc") && site.sends(1, "right"), "{attempt}");
+        site.wait(4.0 * TTL);
     }
 }
