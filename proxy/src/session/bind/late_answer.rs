@@ -43,9 +43,11 @@ impl FlowDriver<'_, '_> {
             } else if outlook.is_overdue && self.lock.is_some() && self.attempt.count_as_failure() {
                 self.lock = None;
             }
-            // One lost bind must not stall a service account.
-            let is_known_good = self.attempt.flow.is_known_good(self.exchange.session.worker.shared.gate.cache());
-            let stalls_logins = outlook.is_overdue && is_known_good;
+            // One lost bind must not stall a service account. The time counts from the bind's arrival, because identical
+            // binds have also waited while this one waited for another member's.
+            let worker = &self.exchange.session.worker;
+            let is_known_good = self.attempt.flow.is_known_good(worker.shared.gate.cache());
+            let stalls_logins = is_known_good && self.exchange.deadline.has_timed_out(worker);
             if is_awaited && (stalls_logins || outlook.standing != Standing::Chosen) {
                 is_awaited = false;
                 self.attempt.release_waiters(if stalls_logins { Waiters::All } else { Waiters::Next });
