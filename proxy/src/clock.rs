@@ -25,6 +25,10 @@ impl Clock {
     /// Returns the wall-clock time since 1970. Directories timestamp failed binds and password changes with it.
     #[expect(clippy::disallowed_methods, reason = "the shell's clock is read here and nowhere else")]
     pub fn since_1970(&self) -> Duration {
+        #[cfg(test)]
+        if let Some((origin, since_1970)) = SIMULATED_WALL_CLOCK.get() {
+            return since_1970 + origin.elapsed();
+        }
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
     }
 
@@ -41,6 +45,17 @@ impl Clock {
     pub fn now(&self) -> ProcessTick {
         self.tick_of(self.precise())
     }
+}
+
+#[cfg(test)]
+thread_local! {
+    static SIMULATED_WALL_CLOCK: std::cell::Cell<Option<(Precise, Duration)>> = const { std::cell::Cell::new(None) };
+}
+
+/// Sets this thread's wall clock, and lets it follow virtual time.
+#[cfg(test)]
+pub(crate) fn simulate_wall_clock(since_1970: Duration) {
+    SIMULATED_WALL_CLOCK.set(Some((Precise(monotonic()), since_1970)));
 }
 
 /// In unit tests, the clock follows tokio's timers, which a test can run in virtual time.

@@ -33,6 +33,7 @@ mod log_throttle;
 mod logged_name;
 pub mod metrics;
 mod net;
+mod random;
 pub mod readiness;
 mod refusal;
 mod relay;

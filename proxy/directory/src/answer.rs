@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rasn_ldap::{LdapMessage, ProtocolOp};
 
-use crate::entry::{AccountState, Entry, fold_name};
+use crate::entry::{AccountState, BASE, Entry, fold_name};
 use crate::lockout::{Account, Policy};
 use crate::log::Log;
 use crate::message;
@@ -39,6 +39,7 @@ pub struct Directory {
     pub(crate) accounts: Vec<Account>,
     pub(crate) keys: Vec<String>,
     pub(crate) names: HashMap<String, usize>,
+    pub(crate) suffixes: Vec<String>,
     pub(crate) policy: Policy,
     pub(crate) flavour: Flavour,
     pub(crate) results_from_passwords: bool,
@@ -111,6 +112,7 @@ impl Directory {
             accounts,
             keys,
             names,
+            suffixes: vec![BASE.to_owned()],
             policy,
             flavour,
             results_from_passwords,
@@ -119,6 +121,34 @@ impl Directory {
             log,
             hasher,
         }
+    }
+
+    /// Exposes enough OpenLDAP attributes for a proxy to read accounts. The directory's time starts at `epoch`.
+    #[must_use]
+    pub fn showing_accounts(self, epoch: Duration) -> Self {
+        Self { shows_accounts: true, epoch, ..self }
+    }
+
+    /// Lists another suffix in the rootDSE.
+    pub fn add_suffix(&mut self, suffix: &str) {
+        self.suffixes.push(suffix.to_owned());
+    }
+
+    /// Adds an entry or replaces it, as replication does. The failures of its account stay.
+    pub fn put(&mut self, entry: Entry) {
+        let key = entry.key();
+        if let Some(&index) = self.names.get(&key) {
+            self.entries[index] = entry;
+        } else {
+            self.names.insert(key.clone(), self.entries.len());
+            self.keys.push(key);
+            self.entries.push(entry);
+            self.accounts.push(Account::default());
+        }
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.find(name).is_some()
     }
 
     pub fn log(&self) -> &Log {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rasn_ldap::{CompareRequest, SearchRequest, SearchRequestScope};
 
 use crate::answer::{Answer, Directory, NextStep, SessionState, Tls, result_code};
-use crate::entry::{BASE, Entry, fold_dn};
+use crate::entry::{Entry, fold_dn};
 use crate::filter::{self, Values};
 use crate::message;
 use crate::verdict::Flavour;
@@ -56,7 +56,8 @@ impl Directory {
             };
         }
         let mut messages = Vec::new();
-        for index in 0..self.entries.len() {
+        let only = self.names.get(&base).filter(|_| search.scope == SearchRequestScope::BaseObject);
+        for index in only.map_or(0..self.entries.len(), |&index| index..index + 1) {
             if !in_scope(&self.keys[index], &base, search.scope) {
                 continue;
             }
@@ -94,7 +95,7 @@ impl Directory {
         let entry = &self.entries[index];
         let account = &self.accounts[index];
         let mut operational = vec![("entryDN".to_owned(), vec![entry.dn.clone().into_bytes()])];
-        if self.shows_accounts {
+        if self.shows_accounts && entry.values("entryUUID").is_none() {
             let id = format!("00000000-0000-4000-8000-{index:012x}");
             operational.push(("entryUUID".to_owned(), vec![id.into_bytes()]));
         }
@@ -117,7 +118,7 @@ impl Directory {
         let list = |values: &[&[u8]]| values.iter().map(|value| value.to_vec()).collect::<Vec<_>>();
         let mut operational = vec![
             ("supportedLDAPVersion".to_owned(), list(&[b"3"])),
-            ("namingContexts".to_owned(), list(&[BASE.as_bytes()])),
+            ("namingContexts".to_owned(), self.suffixes.iter().map(|suffix| suffix.clone().into_bytes()).collect()),
             ("supportedSASLMechanisms".to_owned(), list(&[b"PLAIN", b"X-TWO-STEP", b"X-SEALED"])),
         ];
         let mut operations = list(&[oid::WHO_AM_I, oid::PASSWORD_MODIFY]);

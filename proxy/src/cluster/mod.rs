@@ -12,5 +12,7 @@ pub mod peers;
 mod pending_updates;
 mod report;
 pub mod roster;
+#[cfg(test)]
+pub(crate) mod simulated;
 pub mod start;
 pub mod waiter;

@@ -1,7 +1,10 @@
 //! Starts the cluster's part of a process: a thread of its own, so that a bind never waits for a slow peer.
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::rc::Rc;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -22,7 +25,7 @@ use super::mesh::discovery::{self, PeerSource};
 use super::mesh::{Mesh, Process, accept};
 use super::overview::{INVITED_MEMBERS_FILE, Oversight, Overview, SavedMembers};
 use super::waiter::Waiter;
-use crate::config::{Cluster, Loaded, Peers};
+use crate::config::{Cluster, Coordination, Loaded, Peers};
 use crate::net::event_loop;
 use crate::status::{Heartbeat, Status};
 use crate::tls::PeerTls;
@@ -93,15 +96,57 @@ fn places(peers: Peers) -> Vec<PeerSource> {
     }
 }
 
-struct Start {
+/// How a member presents itself to the others.
+pub(super) struct Identity {
+    pub(super) cluster: String,
+    pub(super) name: String,
+    pub(super) port: u16,
+    pub(super) coordination: Coordination,
+    pub(super) tls: PeerTls,
+}
+
+/// A member that has not been moved to its event loop yet.
+pub(super) struct Start {
     process: Process,
     handle: Arc<ClusterHandle>,
+    inputs: mpsc::UnboundedReceiver<Input>,
     node: NodeSettings,
-    state_files: Vec<Restorable>,
-    listener: std::net::TcpListener,
-    places: Vec<PeerSource>,
     greeting_timeout: Duration,
     heartbeat: Heartbeat,
+}
+
+impl Start {
+    pub(super) fn new(process: Process, status: &Status, identity: Identity, loaded: &Loaded) -> Self {
+        let Identity { cluster, name, port, coordination, tls } = identity;
+        let report = ClusterReport {
+            name: cluster.clone(),
+            node: name.clone(),
+            joined: false,
+            members: Vec::new(),
+            missing: Vec::new(),
+        };
+        // Every start gets a new random node ID, so peers never confuse it with the previous run.
+        let node = NodeId(crate::random::rng().next_u64());
+        let (handle, inputs) = ClusterHandle::new(node, coordination, tls, report, process.metrics.cluster().clone());
+        process.cache.set_origin(Origin::new(node.0));
+        let lease_life = loaded.config.upstream_policy.bind_limit() + LEASE_GRACE;
+        Self {
+            handle,
+            inputs,
+            node: NodeSettings { cluster, node, name, port, keys: key_ids(&process.cache), lease_life },
+            greeting_timeout: loaded.config.limits.handshake_timeout_seconds.duration(),
+            heartbeat: status.heartbeat("cluster", process.clock.now()),
+            process,
+        }
+    }
+
+    /// Returns the member's state, and the future that feeds its state machine until [`ClusterHandle::stop`].
+    pub(super) fn into_mesh(self) -> (Rc<Mesh>, impl Future<Output = ()>) {
+        let Self { process, handle, inputs, node, greeting_timeout, heartbeat } = self;
+        let (events, event_queue) = mpsc::channel(MAX_QUEUED_EVENTS);
+        let mesh = Mesh::new(process, handle, node, greeting_timeout, events);
+        (mesh.clone(), feed(mesh, inputs, event_queue, heartbeat))
+    }
 }
 
 /// Starts the cluster's thread, which runs until [`ClusterHandle::stop`].
@@ -114,39 +159,13 @@ pub fn start(
 ) -> Result<(Arc<ClusterHandle>, JoinHandle<()>), ClusterError> {
     let Bound { listener, settings, tls, places, address } = bound;
     let name = settings.effective_node_name();
-    let report = ClusterReport {
-        name: settings.name.clone(),
-        node: name.clone(),
-        joined: false,
-        members: Vec::new(),
-        missing: Vec::new(),
-    };
     start_overview(&process.overview, &settings, loaded, &places);
-    // Every start gets a new random node ID, so peers never confuse it with the previous run.
-    let node = NodeId(rand::rng().next_u64());
-    let (handle, inputs) =
-        ClusterHandle::new(node, settings.coordination, tls, report, process.metrics.cluster().clone());
-    process.cache.set_origin(Origin::new(node.0));
     tracing::info!(cluster = %settings.name, node = %name, %address, "joining the cluster");
-    let bind_limit = loaded.config.upstream_policy.bind_limit();
-    let start = Start {
-        handle: handle.clone(),
-        node: NodeSettings {
-            cluster: settings.name,
-            node,
-            name,
-            port: address.port(),
-            keys: key_ids(&process.cache),
-            lease_life: bind_limit + LEASE_GRACE,
-        },
-        state_files,
-        listener,
-        places,
-        greeting_timeout: loaded.config.limits.handshake_timeout_seconds.duration(),
-        heartbeat: status.heartbeat("cluster", process.clock.now()),
-        process,
-    };
-    let thread = event_loop::spawn("cluster", || run(start, inputs));
+    let identity =
+        Identity { cluster: settings.name, name, port: address.port(), coordination: settings.coordination, tls };
+    let start = Start::new(process, status, identity, loaded);
+    let handle = start.handle.clone();
+    let thread = event_loop::spawn("cluster", || run(start, listener, places, state_files));
     Ok((handle, thread.map_err(ClusterError::Thread)?))
 }
 
@@ -173,42 +192,47 @@ fn oversight(loaded: &Loaded) -> Oversight {
     }
 }
 
-async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {
-    let Start { process, handle, node, state_files, listener, places, greeting_timeout, heartbeat } = start;
+async fn run(start: Start, listener: std::net::TcpListener, places: Vec<PeerSource>, state_files: Vec<Restorable>) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return tracing::error!(%error, "cannot serve the cluster port"),
     };
-    let (events, mut event_queue) = mpsc::channel(MAX_QUEUED_EVENTS);
-    let mesh = Mesh::new(process, handle, node, greeting_timeout, events);
+    let (mesh, work) = start.into_mesh();
     for file in state_files {
         mesh.node.borrow_mut().restore_when_joined(file);
     }
     tokio::task::spawn_local(accept::run(mesh.clone(), listener));
     tokio::task::spawn_local(discovery::run(mesh.clone(), places));
-    tokio::task::spawn_local(discovery::dial_when_due(mesh.clone()));
+    tokio::task::spawn_local(discovery::dial_when_due(mesh));
+    work.await;
+}
+
+async fn feed(
+    mesh: Rc<Mesh>,
+    mut inputs: mpsc::UnboundedReceiver<Input>,
+    mut event_queue: mpsc::Receiver<NodeEvent>,
+    heartbeat: Heartbeat,
+) {
     let mut beat = tokio::time::interval(TICK_INTERVAL);
     beat.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut input_batch, mut event_batch) =
         (Vec::with_capacity(MAX_INPUTS_PER_BATCH), Vec::with_capacity(MAX_QUEUED_EVENTS));
-    loop {
-        tokio::select! {
-            count = inputs.recv_many(&mut input_batch, MAX_INPUTS_PER_BATCH) => {
-                if count == 0 {
+    for round in (0..3).cycle() {
+        // The three sources take turns at being first, so that a flood from one cannot starve the others. A random
+        // order would keep a simulation from replaying exactly.
+        let poll = |source, cx: &mut Context<'_>| match source {
+            0 => inputs.poll_recv_many(cx, &mut input_batch, MAX_INPUTS_PER_BATCH).map(Work::Inputs),
+            1 => event_queue.poll_recv_many(cx, &mut event_batch, MAX_QUEUED_EVENTS).map(|_| Work::Events),
+            _ => beat.poll_tick(cx).map(|_| Work::Tick),
+        };
+        match first_ready(round, poll).await {
+            Work::Inputs(count) => {
+                if count == 0 || !input_batch.drain(..).all(|input| mesh.take(input)) {
                     return;
                 }
-                for input in input_batch.drain(..) {
-                    if !mesh.take(input) {
-                        return;
-                    }
-                }
             }
-            _ = event_queue.recv_many(&mut event_batch, MAX_QUEUED_EVENTS) => {
-                for event in event_batch.drain(..) {
-                    mesh.handle(event);
-                }
-            }
-            _ = beat.tick() => {
+            Work::Events => event_batch.drain(..).for_each(|event| mesh.handle(event)),
+            Work::Tick => {
                 heartbeat.beat(mesh.process_now());
                 mesh.check_deadlines();
                 mesh.handle(NodeEvent::Ticked);
@@ -219,6 +243,17 @@ async fn run(start: Start, mut inputs: mpsc::UnboundedReceiver<Input>) {
         }
         mesh.flush();
     }
+}
+
+enum Work {
+    Inputs(usize),
+    Events,
+    Tick,
+}
+
+async fn first_ready(first: u8, mut poll: impl FnMut(u8, &mut Context<'_>) -> Poll<Work>) -> Work {
+    poll_fn(|cx| (first..first + 3).map(|source| poll(source % 3, cx)).find(Poll::is_ready).unwrap_or(Poll::Pending))
+        .await
 }
 
 /// Returns the hashing keys in use.

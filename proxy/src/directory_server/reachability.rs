@@ -1,11 +1,14 @@
 //! Whether the proxy is *cut off*, which means that it can reach no directory server, and whether the listeners with
 //! `whenDown: Refuse` have closed their ports.
 
-use tokio::sync::{Notify, watch};
+use parking_lot::RwLock;
+use tokio::sync::Notify;
 
 #[derive(Default)]
 pub struct Reachability {
-    state: watch::Sender<State>,
+    state: RwLock<State>,
+    /// Unlike a `watch` channel, this wakes its waiters in a fixed order, so that a simulation replays exactly.
+    changed: Notify,
     probe_request: Notify,
 }
 
@@ -30,12 +33,12 @@ pub struct Port<'a>(&'a Reachability);
 
 impl Reachability {
     pub fn is_cut_off(&self) -> bool {
-        self.state.borrow().is_cut_off
+        self.state.read().is_cut_off
     }
 
     /// Registers a port that is open.
     pub fn add_port(&self) -> Port<'_> {
-        self.state.send_modify(|state| {
+        self.modify(|state| {
             state.ports += 1;
             state.open_ports += 1;
         });
@@ -45,13 +48,13 @@ impl Reachability {
     /// Registers a Unix socket. It never closes, but its waiting clients are disconnected once the proxy is cut off, so
     /// the servers must be probed for it too.
     pub fn add_unix_socket(&self) {
-        self.state.send_modify(|state| state.ports += 1);
+        self.modify(|state| state.ports += 1);
     }
 
     /// Asks for a probe of the directory servers, and waits until a probe has reached one or the listeners have closed
     /// their ports.
     pub async fn confirm(&self) {
-        let before = self.state.borrow().successes;
+        let before = self.state.read().successes;
         self.probe_request.notify_one();
         self.until(|state| state.ports == 0 || state.successes > before || state.are_ports_closed()).await;
     }
@@ -60,13 +63,23 @@ impl Reachability {
         self.until(State::are_ports_closed).await;
     }
 
-    async fn until(&self, holds: impl FnMut(&State) -> bool) {
-        // Cannot fail, because `self` has the sender.
-        let _ = self.state.subscribe().wait_for(holds).await;
+    async fn until(&self, holds: impl Fn(&State) -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if holds(&self.state.read()) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    fn modify(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state.write());
+        self.changed.notify_waiters();
     }
 
     pub(crate) fn has_ports(&self) -> bool {
-        self.state.borrow().ports > 0
+        self.state.read().ports > 0
     }
 
     pub(crate) async fn until_probe_is_requested(&self) {
@@ -74,12 +87,16 @@ impl Reachability {
     }
 
     pub(crate) fn note_success(&self) {
-        self.state.send_modify(|state| state.successes += 1);
+        self.modify(|state| state.successes += 1);
     }
 
     /// Returns true if the state has changed.
     pub(crate) fn set_cut_off(&self, is_cut_off: bool) -> bool {
-        self.state.send_if_modified(|state| std::mem::replace(&mut state.is_cut_off, is_cut_off) != is_cut_off)
+        let has_changed = std::mem::replace(&mut self.state.write().is_cut_off, is_cut_off) != is_cut_off;
+        if has_changed {
+            self.changed.notify_waiters();
+        }
+        has_changed
     }
 }
 
@@ -90,8 +107,8 @@ impl Port<'_> {
 
     /// Reports that the listener's port has closed, and waits until a directory server can be reached again.
     pub async fn stay_closed(&self) {
-        self.0.state.send_modify(|state| state.open_ports -= 1);
+        self.0.modify(|state| state.open_ports -= 1);
         self.0.until(|state| !state.is_cut_off).await;
-        self.0.state.send_modify(|state| state.open_ports += 1);
+        self.0.modify(|state| state.open_ports += 1);
     }
 }

@@ -28,7 +28,7 @@ pub struct SprayWatch {
 impl SprayWatch {
     pub(super) fn new(metrics: SprayMetrics) -> Self {
         Self {
-            key: Zeroizing::new(rand::rng().random()),
+            key: Zeroizing::new(crate::random::rng().random()),
             tables: Mutex::new(None),
             is_on: AtomicBool::new(false),
             refuses: AtomicBool::new(false),

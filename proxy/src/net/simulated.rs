@@ -58,6 +58,12 @@ impl Pipe {
         self.incoming.is_closed()
     }
 
+    pub async fn until_closed(&self) {
+        if let Some(outgoing) = &self.outgoing {
+            outgoing.closed().await;
+        }
+    }
+
     /// As with TCP, only the next read shows that the peer has gone.
     pub fn send(&self, bytes: Vec<u8>) {
         if let Some(outgoing) = self.outgoing.as_ref().filter(|_| !bytes.is_empty()) {

@@ -220,17 +220,20 @@ fn join_cluster(
     loaded: &Loaded,
     saved: Vec<Restorable>,
 ) -> Result<JoinHandle<()>, ClusterError> {
-    let process = Process {
+    let (cluster, thread) = cluster::start::start(cluster_process(shared), &shared.status, bound, loaded, saved)?;
+    shared.gate.join(cluster);
+    Ok(thread)
+}
+
+fn cluster_process(shared: &Arc<Shared>) -> Process {
+    Process {
         cache: shared.gate.cache().clone(),
         clock: shared.clock,
         time: shared.gate.time().clone(),
         metrics: shared.metrics.clone(),
         overview: shared.overview.clone(),
         host: Box::new(ClusterHost(shared.clone())),
-    };
-    let (cluster, thread) = cluster::start::start(process, &shared.status, bound, loaded, saved)?;
-    shared.gate.join(cluster);
-    Ok(thread)
+    }
 }
 
 struct ClusterHost(Arc<Shared>);

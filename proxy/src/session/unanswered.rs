@@ -79,6 +79,7 @@ impl Session {
         let closes_port =
             self.listener.when_down == WhenDown::Refuse && !matches!(self.client.transport, Transport::Unix(_));
         tokio::select! {
+            biased;
             () = reachability.until_ports_are_closed(), if closes_port => {}
             () = waiting => {}
         }

@@ -40,7 +40,13 @@ impl Groups {
         let limits = Limits::of(&pool.routing.targets(), workers);
         let resources = Resources::new(pool, limits);
         let anonymous = Group::new(Kind::Anonymous, resources.clone());
-        Self { resources, workers, anonymous, logged_in: RefCell::default(), key: Zeroizing::new(rand::rng().random()) }
+        Self {
+            resources,
+            workers,
+            anonymous,
+            logged_in: RefCell::default(),
+            key: Zeroizing::new(crate::random::rng().random()),
+        }
     }
 
     /// Returns the serial number for a bind. It must be taken before the bind is sent, because answers arrive in any

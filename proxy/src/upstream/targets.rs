@@ -221,7 +221,7 @@ impl Targets {
     ) -> impl Iterator<Item = &Arc<Target>> {
         let strategy = if name.is_some() { Strategy::Affinity } else { self.policy.strategy };
         let candidates: Vec<_> = self.upstreams.iter().map(|upstream| upstream.candidate(is_usable)).collect();
-        let order = select::order(strategy, &candidates, name, counter, &mut rand::rng());
+        let order = select::order(strategy, &candidates, name, counter, &mut crate::random::rng());
         order.into_iter().flat_map(move |index| self.upstreams[index].in_order(strategy, name, is_usable))
     }
 

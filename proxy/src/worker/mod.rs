@@ -148,7 +148,7 @@ impl Shared {
             status: Arc::new(Status::new(clock.now())),
             dialer: Arc::new(Dialer::new(clock)),
             probes: Arc::default(),
-            retirement: Retirement::new(rand::rng().random_range(0.0..1.0)),
+            retirement: Retirement::new(crate::random::rng().random_range(0.0..1.0)),
             logged_in_requests: RequestBudget::new(LOGGED_IN_BYTES),
             unauthenticated_requests: RequestBudget::new(UNAUTHENTICATED_BYTES),
             open_listeners: AtomicU32::new(0),
@@ -297,12 +297,13 @@ impl Worker {
         sweep.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             tokio::select! {
+                biased;
+                _ = sweep.tick() => self.sweep(),
                 message = inbox.recv() => match message {
                     None | Some(Message::Order(Order::Stop)) => return,
                     Some(Message::Order(order)) => self.obey(order),
                     Some(Message::Job(job)) => job(&self),
                 },
-                _ = sweep.tick() => self.sweep(),
             }
         }
     }

@@ -75,7 +75,7 @@ impl Settings {
             }
             (Some(_) | None, _) => match previous {
                 Some(previous) => previous.targets.check_mark.clone(),
-                None => CheckMark::of_process(rand::rng().next_u64()),
+                None => CheckMark::of_process(crate::random::rng().next_u64()),
             },
         };
         let targets = Targets::build(loaded, check_mark, metrics, previous.map(|previous| &*previous.targets))?;

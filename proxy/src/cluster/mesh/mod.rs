@@ -136,6 +136,18 @@ impl Mesh {
         })
     }
 
+    #[cfg(test)]
+    pub(super) fn serve_pipe(
+        self: &Rc<Self>,
+        direction: Direction,
+        address: SocketAddr,
+        stream: crate::net::simulated::Pipe,
+        hello: Hello,
+    ) {
+        let (mesh, greeted) = (self.clone(), greeting::Greeted { stream, hello, unread: Vec::new() });
+        tokio::task::spawn_local(async move { serve::run(&mesh, direction, address, greeted).await });
+    }
+
     pub(super) fn next_link(&self) -> LinkId {
         LinkId(self.next_link.replace(self.next_link.get() + 1))
     }
@@ -320,7 +332,7 @@ impl Mesh {
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
             let now = self.process.time.now();
-            let effects = self.node.borrow_mut().handle(&self.process.cache, event, now, &mut rand::rng());
+            let effects = self.node.borrow_mut().handle(&self.process.cache, event, now, &mut crate::random::rng());
             self.perform(effects, &mut events);
         }
     }

@@ -76,9 +76,11 @@ fn called(mesh: &Mesh, link: &Link) -> Option<SocketAddr> {
 async fn serve(mesh: &Rc<Mesh>, link: &Rc<Link>, stream: impl Stream, unread: Vec<u8>) -> LinkEnd {
     let (reading, writing) = tokio::io::split(stream);
     tokio::select! {
-        end = read(mesh, link, reading, unread) => end,
-        end = write(mesh, link, writing) => end,
+        // Reading comes last, because a member that never stops sending would otherwise starve the rest.
+        biased;
         () = link.ended.notified() => LinkEnd::Ended(link.why.get().unwrap_or("closed")),
+        end = write(mesh, link, writing) => end,
+        end = read(mesh, link, reading, unread) => end,
     }
 }
 

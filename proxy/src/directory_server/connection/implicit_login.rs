@@ -126,7 +126,7 @@ pub async fn who_am_i(connection: &mut UpstreamConnection, limit: Duration) -> R
 }
 
 async fn prove_password_check(connection: &mut UpstreamConnection, limit: Duration) -> Result<(), OwnIdentityError> {
-    let (name, password): (u64, u64) = rand::rng().random();
+    let (name, password): (u64, u64) = crate::random::rng().random();
     let bind = Bind::simple(OWN_MESSAGE_ID, &format!("cn=bindproxy-{name:016x}"), &password.to_be_bytes());
     let (answer, peek) = connection.bind(&bind, limit).await?;
     if result::code_of(&answer, &peek) == Some(code::SUCCESS) {

@@ -265,6 +265,7 @@ impl Reloader {
             let present = self.settings.load().targets.clone();
             let active = Servers::of(&self.active.lock().loaded);
             tokio::select! {
+                biased;
                 answer = new_servers::ask(&candidate, active, &present, &self.trial, &self.shared) => {
                     attempt.answers.push((Servers::of(&candidate), answer));
                 }

@@ -2,8 +2,9 @@
 
 use bindproxy_directory::message;
 
-use super::directory::{SERVER_IS_BUSY, page_control};
-use super::site::{BASE, PEOPLE};
+use super::replica::{SERVER_IS_BUSY, page_control};
+use super::site::{BASE, PEOPLE, STAFF, staff};
+use crate::codec::search::{Filter, Scope, Search};
 use crate::codec::{build, code, frame, oid, op, result};
 use crate::net::simulated::Pipe;
 
@@ -21,6 +22,28 @@ pub enum Response {
     Disconnected,
     /// The port is closed.
     Refused,
+    /// The client has given up.
+    TimedOut,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Reply {
+    pub response: Response,
+    pub entries: usize,
+    /// The server that has answered with a success or `noSuchObject`.
+    pub server: Option<usize>,
+}
+
+impl From<Response> for Reply {
+    fn from(response: Response) -> Self {
+        Self { response, entries: 0, server: None }
+    }
+}
+
+impl Reply {
+    pub fn is_answer(self) -> bool {
+        !matches!(self.response, Response::Disconnected | Response::Refused | Response::TimedOut)
+    }
 }
 
 impl Client {
@@ -39,10 +62,19 @@ impl Client {
     }
 
     pub async fn find_user(&mut self) -> Response {
-        match self.call_counting(build::base_search(2, PEOPLE, &["1.1"], 0)).await {
-            (Response::Success(_) | Response::Error(code::NO_SUCH_OBJECT), 0) => Response::NothingFound,
-            (response, _) => response,
-        }
+        let reply = self.list(Some(&staff(STAFF - 1))).await;
+        if reply.server.is_some() && reply.entries == 0 { Response::NothingFound } else { reply.response }
+    }
+
+    /// Searches for the user with this DN, or for all of the staff.
+    pub async fn list(&mut self, user: Option<&str>) -> Reply {
+        let filter = match user.and_then(|name| name.split(['=', ',']).nth(1)) {
+            Some(uid) => Filter::equals("uid", uid),
+            None => Filter::equals("objectClass", "inetOrgPerson"),
+        };
+        let attributes = vec!["1.1".to_owned()];
+        let search = Search { base: PEOPLE.to_owned(), scope: Scope::Subtree, filter, attributes, size_limit: 0 };
+        self.call_counting(build::search(2, search, 0)).await
     }
 
     /// Requests one of `pages` pages, counted from 0.
@@ -69,11 +101,10 @@ impl Client {
     }
 
     async fn call(&mut self, request: Vec<u8>) -> Response {
-        self.call_counting(request).await.0
+        self.call_counting(request).await.response
     }
 
-    /// Sends a request, and returns the response with the number of entries received.
-    async fn call_counting(&mut self, request: Vec<u8>) -> (Response, usize) {
+    async fn call_counting(&mut self, request: Vec<u8>) -> Reply {
         self.0.send(request);
         let mut entries = 0;
         while let Some((message, peek)) = self.0.message().await {
@@ -88,8 +119,8 @@ impl Client {
                 code::BUSY | code::UNAVAILABLE if text != SERVER_IS_BUSY => Response::Invented(result.code),
                 error => Response::Error(error),
             };
-            return (response, entries);
+            return Reply { response, entries, server: text.parse().ok() };
         }
-        (Response::Disconnected, entries)
+        Reply { entries, ..Response::Disconnected.into() }
     }
 }

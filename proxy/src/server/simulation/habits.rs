@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use super::client::{Client, Response};
-use super::directory::CORRECT;
 use super::member::Member;
 use super::run::pass;
-use super::site::BASE;
+use super::site::{BASE, CORRECT};
 
 /// sssd gives up a search after this time. Other clients wait for ever.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(6);

@@ -12,6 +12,7 @@ use super::client::Client;
 use super::site::address_of;
 use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
+use crate::cluster::simulated::SimulatedNode;
 use crate::config::{ListenerTls, Loaded, WhenDown};
 use crate::directory_server::target::addresses::Address;
 use crate::metrics::Metrics;
@@ -19,7 +20,7 @@ use crate::net::simulated::Pipe;
 use crate::net::stream::Transport;
 use crate::relay::Relays;
 use crate::server::reload::Reloader;
-use crate::server::{coordinate_service_account, upkeep};
+use crate::server::{cluster_process, coordinate_service_account, upkeep};
 use crate::session::Session;
 use crate::session::listener::ListenerContext;
 use crate::worker::settings::{self, Settings};
@@ -28,25 +29,29 @@ use crate::worker::{Shared, Worker, WorkerHandle};
 #[derive(Clone)]
 pub struct Member {
     worker: Rc<Worker>,
+    node: Option<Rc<SimulatedNode>>,
     listener: Arc<ListenerContext>,
     is_port_open: Rc<Cell<bool>>,
     pub settings: Arc<ArcSwap<Settings>>,
 }
 
 impl Member {
-    /// Starts a member. It shares the negative cache, and the coordination of identical binds, with its `peer`, as if
-    /// gossip took no time.
-    pub async fn start(loaded: &Loaded, peer: Option<&Self>) -> Self {
+    /// Starts a member. If there are `peers`, even none yet, it joins their cluster.
+    pub async fn start(loaded: &Loaded, peers: Option<&[Self]>) -> Self {
         let metrics = Metrics::new(&["ldap".to_owned()], &[]);
         let key = HashKey::from_bytes([7; 32]);
         let first = Settings::build(loaded, &metrics, None).unwrap();
         let relays = Arc::new(Relays::build(loaded, &metrics).unwrap());
         let cache = BindCache::new(loaded.config.cache.max_entries, settings::policy(loaded, &key));
-        let clock = peer.map_or_else(Clock::start, |peer| peer.worker.shared.clock);
-        let mut shared = Shared::new(clock, cache, ClusterClock::alone(clock), metrics, 1);
-        if let Some(peer) = peer {
-            Arc::get_mut(&mut shared).unwrap().gate = peer.worker.shared.gate.clone();
-        }
+        let clock = Clock::start();
+        let shared = Shared::new(clock, cache, ClusterClock::seeded(clock), metrics, 1);
+        let node = peers.map(|peers| {
+            let name = format!("member{}", peers.len());
+            let node = SimulatedNode::start(cluster_process(&shared), &shared.status, loaded, name);
+            shared.gate.join(node.handle());
+            node.meet(&peers.iter().filter_map(|peer| peer.node.as_deref()).collect::<Vec<_>>());
+            Rc::new(node)
+        });
         let first = first.discovered(&shared.dialer).await;
         coordinate_service_account(&first, &shared);
         let settings = Arc::new(ArcSwap::from(first));
@@ -56,6 +61,9 @@ impl Member {
         let worker = Worker::new(0, shared.clone(), settings.load_full(), Arc::default());
         tokio::task::spawn_local(worker.clone().run(orders));
         upkeep::start(&shared, &settings, &reloader);
+        if let Some(cluster) = shared.gate.cluster() {
+            cluster.joined().await;
+        }
         let listener = Arc::new(ListenerContext {
             name: "ldap".into(),
             position: Some(0),
@@ -78,7 +86,7 @@ impl Member {
                 is_open.set(true);
             }
         });
-        Self { worker, listener, is_port_open, settings }
+        Self { worker, node, listener, is_port_open, settings }
     }
 
     pub fn is_port_open(&self) -> bool {

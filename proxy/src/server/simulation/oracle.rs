@@ -46,6 +46,16 @@ pub enum Violation {
     PortOpenDuringOutage,
 }
 
+impl Violation {
+    /// Returns true if the violated guarantee applies at this site. Most have time limits that need health checks, and
+    /// servers that respond at once to a connection and to a rejected bind.
+    pub fn applies_at(&self, site: &Site) -> bool {
+        let is_prompt = site.has_health_checks && site.rejection_seconds == 0 && site.accepts_per_second.is_none();
+        is_prompt
+            || matches!(self, Self::ServiceAccountFailedAgain | Self::OldPasswordFailedAgain | Self::InventedResult)
+    }
+}
+
 /// For how many seconds each condition has held at a server without interruption.
 #[derive(Clone, Copy, Default)]
 struct History {
@@ -79,6 +89,9 @@ struct History {
     has_hidden_entries: bool,
 }
 
+/// A server, and how often its state has changed.
+type Place = (usize, u32);
+
 pub struct Oracle {
     pub now: u64,
     site: Site,
@@ -100,7 +113,10 @@ pub struct Oracle {
     removals: Vec<(u64, BTreeSet<usize>)>,
     last_in_use: BTreeSet<usize>,
     old_password_allowance: usize,
-    old_password_failures: BTreeMap<String, usize>,
+    /// For each name, the places of its failures, and whether they were slow.
+    old_password_failures: BTreeMap<String, Vec<(Place, bool)>>,
+    /// True if users log in more than once, so that a server which rejects them becomes suspect.
+    has_known_good_passwords: bool,
     /// The password in the directory at the start.
     first_password: u32,
     has_edit: bool,
@@ -113,8 +129,9 @@ fn count(seconds: &mut u64, holds: bool, step: u64) {
 }
 
 impl Oracle {
-    pub fn new(site: Site, traffic: Traffic) -> Self {
+    pub fn new(site: Site, traffic: Traffic, has_known_good_passwords: bool) -> Self {
         Self {
+            has_known_good_passwords,
             traffic,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
@@ -149,6 +166,11 @@ impl Oracle {
             self.has_edit = true;
         }
         self.has_changed_servers |= matches!(event, Event::Add(_) | Event::Remove(_) | Event::List(_) | Event::Omit(_));
+        // An empty server looks like a password backend outage. Its end clears the suspected failures, and a password that
+        // a suspect server rejects is forwarded a second time.
+        if self.has_known_good_passwords && matches!(event, Event::Holds(_, Data::Empty | Data::Partial)) {
+            self.old_password_allowance += 2;
+        }
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
         }
@@ -194,7 +216,7 @@ impl Oracle {
         }
         let can_log_in = self.can_log_in();
         for (number, (server, it)) in self.site.servers.iter().zip(&mut self.histories).enumerate() {
-            let is_up = server.condition == Condition::Up;
+            let is_up = server.condition == Condition::Up && !server.has_failed_suffix;
             let works = is_up && server.data == Data::Complete;
             let is_valid = works && server.is_listed && (!server.is_closed || self.site.has_correct_password());
             count(&mut it.valid, is_valid, step);
@@ -236,7 +258,10 @@ impl Oracle {
                 let differing = if witness.has_context_csn { u64::MAX } else { own.without_base };
                 let is_comparable = has_entries && differing > 0 && (!witness.is_closed || can_log_in);
                 let both_in_use = own.in_use.min(other.in_use);
-                if self.site.servers[empty].data == Data::Complete || !is_comparable || both_in_use == 0 {
+                // While the others fail, a server that has some of the users passes the test that a login makes of it.
+                let passes_test = self.site.servers[empty].copied > 0 && other.healthy == 0;
+                if self.site.servers[empty].data == Data::Complete || passes_test || !is_comparable || both_in_use == 0
+                {
                     self.known_empty.remove(&(empty, complete));
                 } else if own.visibly_empty.min(differing).min(other.healthy).min(both_in_use) >= DETECTION_SECONDS {
                     self.known_empty.insert((empty, complete));
@@ -261,12 +286,8 @@ impl Oracle {
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
         match line {
             Logged::Login { name } => return self.check_bind(server, name),
-            Logged::OldPasswordFailed { name } => {
-                let failures = self.old_password_failures.entry(name).or_default();
-                *failures += 1;
-                if *failures > self.old_password_allowance {
-                    return Err(Violation::OldPasswordFailedAgain);
-                }
+            Logged::OldPasswordFailed { name, is_slow, changes } => {
+                return self.check_old_password((server, changes), name, is_slow);
             }
             Logged::ServiceAccountAccepted { password } => {
                 _ = self.acceptances.entry(password).or_default().insert(server)
@@ -279,6 +300,20 @@ impl Oracle {
             }
         }
         Ok(())
+    }
+
+    /// An identical bind does not wait for a slow one at a server that the proxy has given up. So a slow failure may be
+    /// followed by one elsewhere, but not by one at the same server in the same state.
+    fn check_old_password(&mut self, place: Place, name: String, is_slow: bool) -> Result<(), Violation> {
+        let failures = self.old_password_failures.entry(name).or_default();
+        let earlier = failures.iter().filter(|(other, was_slow)| !was_slow || (*other == place)).count();
+        let is_overtaken = is_slow && failures.iter().all(|(other, _)| *other != place);
+        failures.push((place, is_slow));
+        if earlier < self.old_password_allowance || is_overtaken {
+            Ok(())
+        } else {
+            Err(Violation::OldPasswordFailedAgain)
+        }
     }
 
     /// Returns how often a service account password may fail. The preferred server has one attempt, and all others

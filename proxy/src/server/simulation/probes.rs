@@ -19,11 +19,11 @@ fn a_silent_address_has_only_one_probe_in_flight() {
             pass(20).await;
             (0..addresses).for_each(|server| run.apply(Becomes(server, Silent)));
             pass(10).await;
-            let before = run.directory.connections.get();
+            let before = run.directory.connections.borrow().len();
             pass(30).await;
             assert!(!run.members[0].is_port_open());
             // Each address gets six health checks and three probes.
-            assert_eq!(run.directory.connections.get() - before, 9 * addresses);
+            assert_eq!(run.directory.connections.borrow().len() - before, 9 * addresses);
         });
     }
 }

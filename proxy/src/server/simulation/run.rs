@@ -1,19 +1,19 @@
 //! A running simulation: the directory servers, the configuration files, and the proxies.
 
-use std::cell::{Cell, RefCell};
 use std::fs;
 use std::rc::Rc;
 use std::time::Duration;
 
 use tempfile::TempDir;
 use tokio::runtime::{Builder, LocalOptions};
-use tokio::sync::watch;
 
 use super::directory::Directory;
 use super::member::Member;
+use super::replica::EPOCH;
 use super::site::{Event, Site};
 use crate::config::{self, Loaded};
 use crate::net::simulated;
+use crate::{clock, random};
 
 pub struct Run {
     pub directory: Rc<Directory>,
@@ -25,22 +25,18 @@ pub struct Run {
 
 /// Starts `site`, and runs `scenario` in virtual time.
 pub fn simulate<T>(site: Site, scenario: impl AsyncFnOnce(&mut Run) -> T) -> T {
-    let directory = Rc::new(Directory {
-        site: watch::Sender::new(site.clone()),
-        is_full: false.into(),
-        log: RefCell::default(),
-        connections: 0.into(),
-        binds: RefCell::default(),
-        backend_delay: Cell::new(|_, _, _| Duration::ZERO),
-    });
-    simulated::install(&directory);
+    random::seed(0);
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build_local(LocalOptions::default());
     runtime.unwrap().block_on(async {
+        clock::simulate_wall_clock(EPOCH);
+        let directory = Directory::start(&site);
+        simulated::install(&directory);
         let folder = tempfile::tempdir().unwrap();
         let mut run = Run { directory, members: Vec::new(), folder, saved_hash: String::new() };
         let loaded = run.save(&site);
         for _ in 0..site.members {
-            run.members.push(Member::start(&loaded, run.members.first()).await);
+            let member = Member::start(&loaded, (site.members > 1).then_some(&run.members)).await;
+            run.members.push(member);
             // Offset the members' timers, so that they do not fire together.
             tokio::time::sleep(Duration::from_millis(1_370)).await;
         }
@@ -54,7 +50,7 @@ pub async fn pass(seconds: u64) {
 
 impl Run {
     pub fn site(&self) -> Site {
-        self.directory.site.borrow().clone()
+        self.directory.site().clone()
     }
 
     pub fn apply(&mut self, event: Event) {
@@ -62,7 +58,7 @@ impl Run {
         if matches!(event, Event::Add(_) | Event::Remove(_) | Event::Rename | Event::SavePassword) {
             self.save(&site);
         }
-        self.directory.site.send_replace(site);
+        self.directory.change(|it| *it = site);
     }
 
     /// Returns true if all members use the saved configuration.

@@ -6,12 +6,11 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use super::client::Response::{self, Disconnected, Success};
-use super::directory::{CORRECT, OLD};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Silent, Up};
 use super::site::Event::Becomes;
 use super::site::Naming::Own;
-use super::site::{FIRST_USER, SERVICE_ACCOUNT, Site};
+use super::site::{CORRECT, FIRST_USER, OLD, SERVICE_ACCOUNT, Site};
 use crate::codec::code::INVALID_CREDENTIALS;
 
 const REJECTED: Response = Response::Error(INVALID_CREDENTIALS);
@@ -90,7 +89,7 @@ fn a_client_that_never_reconnects_survives_a_pause_of_the_only_server() {
                         };
                         let pause = async {
                             pass(pause_seconds).await;
-                            run.directory.site.send_modify(|site| site.servers[0].condition = Up);
+                            run.directory.change(|site| site.servers[0].condition = Up);
                         };
                         let case =
                             format!("{earlier_password} {idle_seconds} {pause_seconds} {searches_first} {site:?}");
@@ -196,7 +195,7 @@ fn a_rejection_is_cached_even_if_it_arrives_after_the_client_was_disconnected() 
             let mut client = run.members[0].connect();
             let freeze = async {
                 tokio::time::sleep(Duration::from_millis(900)).await;
-                run.directory.site.send_modify(|site| site.servers[0].condition = Silent);
+                run.directory.change(|site| site.servers[0].condition = Silent);
             };
             assert_eq!(tokio::join!(client.bind(FIRST_USER, OLD), freeze).0, Disconnected, "{site:?}");
             pass(10).await;

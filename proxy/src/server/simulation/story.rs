@@ -4,24 +4,34 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
+use super::case::Case;
+use super::cast::{self, Addresses, Application};
 use super::client::{Client, Response};
-use super::directory::OLD;
+use super::exceptions::{EXCEPTIONS, Exception};
 use super::habits::{self, Login, Traffic};
 use super::oracle::{Oracle, Violation};
 use super::run::{Run, pass, simulate};
-use super::site::{BASE, Event, Site};
+use super::site::{BASE, Event, OLD, Site};
+use super::timeline::{Timeline, seconds};
+use super::twin::{self, Harm, Record};
 
+/// How long a story continues after its last event. It is long enough for every failover guarantee to apply, except the
+/// five-minute limit for leaving a removed server.
+pub const SETTLING_SECONDS: u64 = 40;
 const WARM_UP_SECONDS: u64 = 20;
 const LOGIN_INTERVAL_SECONDS: u64 = 3;
 const PHONE_INTERVAL_SECONDS: u64 = 11;
 const NEW_PHONE_INTERVAL_SECONDS: u64 = 33;
 const POOL_CONNECTIONS: usize = 3;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     pub site: Site,
     pub traffic: Traffic,
+    /// These also run in the direct twin.
+    pub applications: Vec<Application>,
     /// True if further phones begin to send an old password, so that some first fail while a server is failing.
     pub has_new_phones: bool,
     /// Shifts the time of the events relative to the health checks, so that some events interrupt a check.
@@ -30,12 +40,47 @@ pub struct Story {
     pub steps: Vec<(Event, u64)>,
 }
 
+pub struct Outcome {
+    /// The first rule that the story has violated.
+    pub violation: Option<String>,
+    /// The exception for each difference from the direct twin.
+    pub exceptions: Vec<&'static Exception>,
+    pub trace: String,
+}
+
 impl Story {
-    /// Returns what has happened. The error also names the violated guarantee.
-    pub fn play(&self) -> Result<String, String> {
+    /// Returns a story in which new users log in, and no application runs.
+    pub fn of(site: Site, steps: &[(Event, u64)]) -> Self {
+        let (traffic, steps) = (Traffic::BindsFirst, steps.to_vec());
+        Self { site, traffic, applications: Vec::new(), has_new_phones: false, offset_milliseconds: 0, steps }
+    }
+
+    /// Plays the story through the proxies, and then without them.
+    pub fn play(&self) -> Outcome {
+        let (mut outcome, proxied) = self.play_proxied();
+        if outcome.violation.is_some() {
+            return outcome;
+        }
+        let timeline = Timeline::new(&self.site, seconds(WARM_UP_SECONDS), &self.steps);
+        for difference in twin::differences(&proxied, &self.play_directly(), &timeline) {
+            let case = Case { difference: &difference, timeline: &timeline, proxied: &proxied };
+            let exception = EXCEPTIONS.iter().find(|exception| (exception.applies)(&case));
+            let verdict = exception.map_or("NO EXCEPTION", |exception| exception.name);
+            writeln!(outcome.trace, "{verdict}: {:?}: {}", difference.harm, difference.detail).unwrap();
+            match exception {
+                Some(exception) => outcome.exceptions.push(exception),
+                None => _ = outcome.violation.get_or_insert_with(|| format!("{:?}", difference.harm)),
+            }
+        }
+        outcome
+    }
+
+    fn play_proxied(&self) -> (Outcome, Record) {
         simulate(self.site.clone(), async |run| {
             tokio::time::sleep(Duration::from_millis(self.offset_milliseconds)).await;
-            let oracle = Oracle::new(self.site.clone(), self.traffic);
+            let began = Instant::now();
+            let attempts = cast::start(&self.applications, &Addresses::Proxies(run.members.clone()));
+            let oracle = Oracle::new(self.site.clone(), self.traffic, !self.applications.is_empty());
             let mut pool = JoinSet::new();
             for _ in 0..POOL_CONNECTIONS * usize::from(self.site.shares_connections) {
                 pool.spawn_local(habits::search_until_invented_result(run.members[0].clone()));
@@ -47,12 +92,28 @@ impl Story {
                 logins: JoinSet::new(),
                 pool,
                 connected: Vec::new(),
+                violations: Vec::new(),
                 trace: String::new(),
             };
-            match stage.play().await {
-                Ok(()) => Ok(stage.trace),
-                Err(violation) => Err(stage.report(&violation)),
+            let violation = stage.play().await.err().map(|violation| format!("{violation:?}"));
+            let outcome = Outcome { violation, exceptions: Vec::new(), trace: stage.report() };
+            (outcome, Record { violations: stage.violations, ..Record::of(run, began, attempts.take()) })
+        })
+    }
+
+    fn play_directly(&self) -> Record {
+        if self.applications.is_empty() {
+            return Record::default();
+        }
+        simulate(Site { members: 0, ..self.site.clone() }, async |run| {
+            let began = Instant::now();
+            let attempts = cast::start(&self.applications, &Addresses::Servers(run.directory.clone()));
+            pass(WARM_UP_SECONDS).await;
+            for &(event, seconds) in &self.steps {
+                run.directory.change(|site| *site = site.clone().after(event));
+                pass(seconds).await;
             }
+            Record::of(run, began, attempts.take())
         })
     }
 }
@@ -66,6 +127,7 @@ struct Stage<'a> {
     pool: JoinSet<()>,
     /// One client stays connected to each server.
     connected: Vec<(usize, Client)>,
+    violations: Vec<(Duration, Harm)>,
     trace: String,
 }
 
@@ -85,10 +147,12 @@ impl Stage<'_> {
         for _ in 0..seconds {
             self.send_binds();
             pass(1).await;
-            self.oracle.tick(self.run)?;
+            let checked = self.oracle.tick(self.run);
+            self.judge(checked)?;
             for (server, line) in self.run.directory.log.take() {
                 self.note(format_args!("  server {server}: {line:?}"));
-                self.oracle.check_log(server, line)?;
+                let checked = self.oracle.check_log(server, line);
+                self.judge(checked)?;
             }
             self.check_clients()?;
         }
@@ -121,7 +185,8 @@ impl Stage<'_> {
         while let Some(ended) = self.logins.try_join_next() {
             let (login, client) = ended.unwrap();
             self.note(format_args!("  user{}: search {:?}, bind {:?}", login.began, login.search, login.response));
-            self.oracle.check_login(&login)?;
+            let checked = self.oracle.check_login(&login);
+            self.judge(checked)?;
             if let Some((Response::Success(server), client)) = login.response.zip(client)
                 && self.connected.iter().all(|(other, _)| *other != server)
             {
@@ -129,7 +194,8 @@ impl Stage<'_> {
             }
         }
         for (server, client) in std::mem::take(&mut self.connected) {
-            self.oracle.check_client(server, client.is_connected())?;
+            let checked = self.oracle.check_client(server, client.is_connected());
+            self.judge(checked)?;
             if client.is_connected() {
                 self.connected.push((server, client));
             } else {
@@ -139,8 +205,23 @@ impl Stage<'_> {
         Ok(())
     }
 
-    fn report(&self, violation: &Violation) -> String {
-        let mut report = format!("{violation:?} at {} s\n{:?}\n{}", self.oracle.now, self.story, self.trace);
+    /// Ends the story at a violation, unless an expected failure may explain it.
+    fn judge(&mut self, checked: Result<(), Violation>) -> Result<(), Violation> {
+        let site = self.run.directory.site();
+        let harm = match checked {
+            Err(violation) if !violation.applies_at(&site) => return Ok(()),
+            Err(Violation::ServiceAccountFailedAgain) => Harm::ServiceAccountFailedAgain,
+            Err(Violation::LoginFailedBesideHealthyServer) if site.has(|it| it.has_failed_suffix) => {
+                Harm::NotServedBesideFailedSuffix
+            }
+            checked => return checked,
+        };
+        self.violations.push((seconds(self.oracle.now), harm));
+        Ok(())
+    }
+
+    fn report(&self) -> String {
+        let mut report = format!("{}{:4} s end\n", self.trace, self.oracle.now);
         for member in &self.run.members {
             for address in (0..self.story.site.servers.len()).filter_map(|server| member.address(server)) {
                 let health = address.health();

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::client::Client;
 use super::client::Response::{self, Success};
-use super::directory::{CORRECT, Logged, OLD};
+use super::directory::Logged;
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Busy, Refusing, Silent, Stalled, Up};
 use super::site::Event::{
@@ -17,7 +17,7 @@ use super::site::Event::{
     Rename, SavePassword,
 };
 use super::site::Naming::{Discovered, Own, SharedName};
-use super::site::{BASE, Data, FIRST_USER, Site};
+use super::site::{BASE, CORRECT, Data, FIRST_USER, OLD, Site};
 use crate::codec::code::{BUSY, INVALID_CREDENTIALS, NO_SUCH_OBJECT};
 
 async fn log_in(run: &Run, member: usize, server: usize) -> Client {
@@ -423,7 +423,7 @@ fn service_account_failures(run: &Run) -> usize {
 
 /// Returns a site that uses server 0, and has two other servers without anonymous access.
 fn before_move() -> Site {
-    let site = Site { members: 3, cache_ttl_seconds: 30, ..Site::of(&[Own; 3]) }.with_service_account();
+    let site = Site { members: 3, cache_ttl_seconds: Some(30), ..Site::of(&[Own; 3]) }.with_service_account();
     [Remove(1), Remove(2), CloseToAnonymous(1), CloseToAnonymous(2)].into_iter().fold(site, Site::after)
 }
 

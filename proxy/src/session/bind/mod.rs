@@ -157,7 +157,7 @@ impl<'a> BindExchange<'a> {
         let delay = self.session.worker.with_settings(|settings| settings.answer_delay);
         if !delay.is_zero() {
             // The delay varies by up to a quarter, so that it does not reveal a cached answer.
-            let jitter = rand::rng().random_range(0.75..1.25);
+            let jitter = crate::random::rng().random_range(0.75..1.25);
             tokio::time::sleep(delay.mul_f64(jitter)).await;
         }
         self.write_verdict(verdict);

@@ -103,7 +103,7 @@ async fn connect(dialer: &Dialer, target: &Arc<Target>, limit: Duration) -> Opti
 
 fn invented_bind(base: &str) -> Bind {
     let name = format!("cn=bindproxy-check,{base}");
-    Bind::simple(MESSAGE_ID, &name, format!("{:x}", rand::rng().random::<u128>()).as_bytes())
+    Bind::simple(MESSAGE_ID, &name, format!("{:x}", crate::random::rng().random::<u128>()).as_bytes())
 }
 
 async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Duration) -> Option<BindAnswer> {

@@ -237,9 +237,10 @@ impl Endpoints {
         // Every login calls this, so the case of a single server avoids allocating.
         let (only, several) = match self.members.as_slice() {
             [_] => (Some(0), Vec::new()),
-            all => {
-                (None, rank::order(strategy, &all.iter().map(candidate).collect::<Vec<_>>(), name, &mut rand::rng()))
-            }
+            all => (
+                None,
+                rank::order(strategy, &all.iter().map(candidate).collect::<Vec<_>>(), name, &mut crate::random::rng()),
+            ),
         };
         only.into_iter().chain(several).map(|index| &self.members[index].0)
     }

@@ -1,10 +1,10 @@
 //! Opens the connections that anonymous sessions share, one at a time.
 
 use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::oneshot;
 
 use super::{Group, Kind};
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
@@ -16,9 +16,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct Opening {
-    /// Receives the error of the session that is opening the first connection. The channel is closed while no session
-    /// is doing so.
-    first: RefCell<Option<watch::Receiver<Option<CheckoutError>>>>,
+    /// The sessions that wait for the one that is opening the first connection, and get its error in this order. The
+    /// list is gone while no session is doing so.
+    first: RefCell<Weak<RefCell<Vec<oneshot::Sender<CheckoutError>>>>>,
     is_growing: Cell<bool>,
 }
 
@@ -45,9 +45,11 @@ impl Group {
         // arrived. So if its attempt fails soon, try again.
         let retry_until = pool.now().after(pool.routing.targets().connection_wait() / 2);
         for is_first_wait in [true, false] {
-            let other = self.opening.first.borrow().clone().filter(|other| other.has_changed().is_ok());
-            let Some(mut other) = other.filter(|_| good().is_none()) else { break };
-            let Some(error) = other.wait_for(Option::is_some).await.ok().and_then(|error| error.clone()) else { break };
+            let Some(waiting) = self.opening.first.borrow().upgrade().filter(|_| good().is_none()) else { break };
+            let (sender, failure) = oneshot::channel();
+            waiting.borrow_mut().push(sender);
+            drop(waiting);
+            let Ok(error) = failure.await else { break };
             if !is_first_wait || pool.now() > retry_until {
                 return Err(error);
             }
@@ -55,9 +57,9 @@ impl Group {
         if let Some(shared) = good() {
             return Ok(Found::Shared(shared));
         }
-        let (failed, waiting) = watch::channel(None);
-        self.opening.first.replace(Some(waiting));
-        self.open().await.inspect_err(|error| drop(failed.send_replace(Some(error.clone()))))
+        let waiting = Rc::default();
+        self.opening.first.replace(Rc::downgrade(&waiting));
+        self.open().await.inspect_err(|error| waiting.take().into_iter().for_each(|it| drop(it.send(error.clone()))))
     }
 
     async fn open(self: &Rc<Self>) -> Result<Found, CheckoutError> {

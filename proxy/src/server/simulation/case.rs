@@ -1,0 +1,169 @@
+//! The facts about a difference from the direct twin, by which an exception is chosen.
+
+use std::time::Duration;
+
+use super::cast::{Application, Attempt, Task};
+use super::client::Response;
+use super::site::{CORRECT, Condition, Data, Event, Server, Site};
+use super::timeline::{Timeline, seconds};
+use super::twin::{Difference, Harm, Record};
+
+pub struct Case<'a> {
+    pub difference: &'a Difference<'a>,
+    pub timeline: &'a Timeline,
+    pub proxied: &'a Record,
+}
+
+/// The answer of a server that lacks an entry, or hides it.
+#[derive(Clone, Copy)]
+pub struct WrongAnswer {
+    pub at: Duration,
+    pub server: usize,
+    /// True if the client has got it from the negative cache.
+    pub is_cached: bool,
+}
+
+impl Case<'_> {
+    pub fn is(&self, harm: Harm) -> bool {
+        self.difference.harm == harm
+    }
+
+    pub fn is_of(&self, application: Application) -> bool {
+        self.difference.attempt.is_some_and(|it| it.application == application)
+    }
+
+    pub fn got(&self, response: Response) -> bool {
+        self.difference.attempt.is_some_and(|it| it.reply.response == response)
+    }
+
+    pub fn site(&self) -> &Site {
+        self.timeline.first()
+    }
+
+    fn since(&self, before: u64) -> Duration {
+        self.difference.from.saturating_sub(seconds(before))
+    }
+
+    /// Returns true if `holds` was true during the request, or in the seconds `before` it.
+    pub fn ever(&self, before: u64, holds: impl Fn(&Site) -> bool) -> bool {
+        self.timeline.ever(self.since(before), self.difference.to, holds)
+    }
+
+    /// Like [`Self::ever`], if `holds` was true for `length` seconds without interruption.
+    pub fn lasts(&self, length: u64, before: u64, holds: impl Fn(&Site) -> bool) -> bool {
+        self.timeline.lasts(seconds(length), self.since(before), self.difference.to, holds)
+    }
+
+    pub fn has_event(&self, before: u64, is_meant: impl Fn(Event) -> bool) -> bool {
+        self.timeline.has_event(self.since(before), self.difference.to, is_meant)
+    }
+
+    pub fn has_standby(&self) -> bool {
+        self.site().servers.len() > 1
+    }
+
+    /// Returns how many other passwords the user has sent, or 0 if the user has logged in before.
+    pub fn typos_before_first_login(&self) -> usize {
+        let Some(Attempt { task: Task::LogIn { name, password }, due, .. }) = self.difference.attempt else { return 0 };
+        let mut typos = 0;
+        for earlier in self.proxied.attempts.iter().filter(|it| it.due < *due) {
+            match (&earlier.task, earlier.reply.response) {
+                (Task::LogIn { name: other, .. }, Response::Success(_)) if other == name => return 0,
+                (Task::LogIn { name: other, password: sent }, _) if other == name && sent != password => typos += 1,
+                _ => {}
+            }
+        }
+        typos
+    }
+
+    /// Returns true if the only server has paused for less than `length` seconds, and the client was disconnected.
+    pub fn is_pause_of_only_server(&self, length: u64) -> bool {
+        let is_paused = |site: &Site| site.servers[0].condition == Condition::Silent;
+        let restarts = |time| self.timeline.at(time).servers[0].restarts;
+        !self.has_standby()
+            && self.got(Response::Disconnected)
+            && self.ever(0, is_paused)
+            && !self.lasts(length, 0, is_paused)
+            && restarts(self.since(1)) == restarts(self.difference.to)
+    }
+
+    pub fn has_incorrect_password(&self) -> bool {
+        self.difference
+            .attempt
+            .is_some_and(|it| matches!(&it.task, Task::LogIn { password, .. } if password != CORRECT))
+    }
+
+    pub fn is_cached(&self) -> bool {
+        self.wrong_answer().is_some_and(|it| it.is_cached)
+    }
+
+    /// Returns true if an anonymous search has found nothing because of the server's access rules.
+    pub fn is_at_closed_server(&self) -> bool {
+        self.is(Harm::FewerEntries)
+            && self.is_of(Application::Sssd)
+            && self.at_wrong_answer(1, |site, server| site.servers[server].is_closed)
+    }
+
+    /// Returns true if the health checks have had `length` seconds to see that the server of the wrong answer is
+    /// incomplete.
+    pub fn was_seen_incomplete(&self, length: u64) -> bool {
+        self.wrong_answer().is_some_and(|WrongAnswer { at, server, .. }| {
+            self.timeline.lasts(seconds(length), Duration::ZERO, at, |site| {
+                let own = site.servers[server];
+                own.condition == Condition::Up && own.data != Data::Complete && site.has_witness_against(server)
+            })
+        })
+    }
+
+    /// Returns the answer that has rejected a correct password, or has found too few entries.
+    pub fn wrong_answer(&self) -> Option<WrongAnswer> {
+        let attempt = self.difference.attempt?;
+        match (self.difference.harm, &attempt.task) {
+            (Harm::FewerEntries, _) => {
+                Some(WrongAnswer { at: attempt.ended, server: attempt.reply.server?, is_cached: false })
+            }
+            (Harm::CorrectPasswordRejected, Task::LogIn { name, .. }) => {
+                let (at, server) =
+                    *self.proxied.false_rejections.get(name)?.iter().rfind(|it| it.0 <= attempt.ended)?;
+                let is_cached = at + seconds(self.site().rejection_seconds) < attempt.due;
+                Some(WrongAnswer { at, server, is_cached })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns true if `holds` was true for the server of the wrong answer and its site, in the seconds `before` it.
+    pub fn at_wrong_answer(&self, before: u64, holds: impl Fn(&Site, usize) -> bool) -> bool {
+        self.wrong_answer().is_some_and(|WrongAnswer { at, server, .. }| {
+            self.timeline.ever(at.saturating_sub(seconds(before)), at, |site| holds(site, server))
+        })
+    }
+}
+
+impl Server {
+    pub fn works(&self) -> bool {
+        self.is_in_use() && self.condition == Condition::Up && self.data == Data::Complete && !self.has_failed_suffix
+    }
+
+    pub fn is_gone(&self) -> bool {
+        !self.is_in_use() || matches!(self.condition, Condition::Refusing | Condition::Silent)
+    }
+}
+
+impl Site {
+    pub fn has(&self, holds: impl Fn(&Server) -> bool) -> bool {
+        self.servers.iter().any(holds)
+    }
+
+    /// Returns true if one server shows the health checks less than another, even when both are complete.
+    pub fn has_unlike_servers(&self) -> bool {
+        let differs = |has: fn(&Server) -> bool| self.has(has) && self.has(|it| !has(it));
+        differs(|it| it.is_closed) || differs(|it| it.has_context_csn)
+    }
+
+    /// Returns true if a working server shows the health checks something that this incomplete server lacks.
+    pub fn has_witness_against(&self, server: usize) -> bool {
+        let shows_more = |it: &Server| it.has_context_csn || self.servers[server].data == Data::Empty;
+        self.has(|it| it.works() && (!it.is_closed || self.has_correct_password()) && shows_more(it))
+    }
+}
