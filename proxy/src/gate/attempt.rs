@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer, LeaseResult};
-use bindproxy_core::decision::flow::{FirstLookup, Flow, Waiters};
+use bindproxy_core::decision::flow::{FirstLookup, Flow};
 use bindproxy_core::decision::step::{Driver, Output, Protection, Request, SprayCheck, Step, StepResult};
 use bindproxy_core::store::{BindCache, Credential, ProvisionalFailure, Release, Source, Verdict};
 use bindproxy_core::time::{ProcessTick, Tick};
@@ -174,10 +174,10 @@ impl Attempt {
         }
     }
 
-    /// Lets identical binds go to the directory, although this one has no answer yet.
-    pub fn release_waiters(&mut self, waiters: Waiters) {
+    /// Lets the next identical bind go to the directory, although this one has no answer yet.
+    pub fn release_waiters(&mut self) {
         let mut out = Output::default();
-        self.flow.release_waiters(waiters, &self.gate.cache, self.gate.time.now(), &mut out);
+        self.flow.release_waiters(&self.gate.cache, self.gate.time.now(), &mut out);
         self.pass_on(out);
     }
 

@@ -114,7 +114,7 @@ pub enum Release {
 pub enum Conclusion {
     /// The directory rejected the attempt with this answer, which is valid for every waiter.
     Verdict(Arc<Verdict>),
-    /// The password is valid, or is known-good and has no answer in time. Every waiter sends its own bind.
+    /// The password is valid. Every waiter sends its own bind.
     Success,
     /// There is no answer that is valid for others, or nothing was sent. The next waiter tries.
     Fault,

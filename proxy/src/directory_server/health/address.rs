@@ -41,6 +41,8 @@ pub enum Observation<'a> {
     AcceptedLate,
     /// The client of this overdue login is disconnected because the server is suspect.
     SentAway { login: LoginHash },
+    /// The server has answered this login after its client was disconnected.
+    AnsweredWithoutClient { login: LoginHash },
     /// A known-good password is rejected. `is_suspect` is true if the negative cache has seen this server reject
     /// known-good passwords for many names.
     RefusedGoodPassword { login: LoginHash, is_suspect: bool, now: ProcessTick },
@@ -118,7 +120,8 @@ impl AddressHealth {
                 self.failed_logins.timed_out(login, limit, policy, now);
             }
             Observation::AcceptedLate => self.failed_logins.accepted_late(),
-            Observation::SentAway { login } => self.failed_logins.sent_away(login),
+            Observation::SentAway { login } => self.failed_logins.set_sent_away(login, true),
+            Observation::AnsweredWithoutClient { login } => self.failed_logins.set_sent_away(login, false),
             Observation::RefusedGoodPassword { login, is_suspect, now } => {
                 self.failed_logins.refused_good_password(login, is_suspect, now);
             }

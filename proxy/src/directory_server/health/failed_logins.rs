@@ -129,9 +129,9 @@ impl FailedLogins {
         self.accepts_slowly = self.has_timeouts();
     }
 
-    pub(super) fn sent_away(&mut self, login: LoginHash) {
+    pub(super) fn set_sent_away(&mut self, login: LoginHash, was_sent_away: bool) {
         if let Some(failed) = self.logins.iter_mut().find(|it| it.login == login && it.symptom.is_some()) {
-            failed.was_sent_away = true;
+            failed.was_sent_away = was_sent_away;
         }
     }
 
@@ -149,7 +149,11 @@ impl FailedLogins {
     }
 
     pub(super) fn accepted_elsewhere(&mut self, login: LoginHash, now: ProcessTick) {
-        if let Some(degradation) = self.suspected_degradation(login) {
+        // One login that hangs while the server answers others may be waiting for a second factor.
+        let has_several_hung = self.logins.iter().filter(|it| it.was_sent_away).count() > 1;
+        if let Some(degradation) =
+            self.suspected_degradation(login).filter(|it| has_several_hung || self.is_frequent(*it))
+        {
             self.has_many_timeouts |= matches!(degradation, Degradation::BindsUnanswered(_));
             self.eject(degradation, now);
         }

@@ -225,14 +225,35 @@ fn a_client_that_binds_as_its_service_account_first_fails_over_from_a_password_b
     for site in variants(&Site::of(&[Own; 2])) {
         simulate(site.clone(), async |run| {
             pass(20).await;
-            run.directory.backend_delay.set(hangs_at_primary);
-            for expected in [Disconnected, Success(1)] {
-                let mut client = run.members[0].connect();
-                assert_eq!(client.bind("uid=dovecot", CORRECT).await, Success(0), "{site:?}");
-                assert_eq!(client.bind(FIRST_USER, CORRECT).await, expected, "{site:?}");
+            let hangs = |server, name: &str, _: &str| {
+                if server == 0 && name.starts_with("uid=mail") { FOR_EVER } else { Duration::ZERO }
+            };
+            run.directory.backend_delay.set(hangs);
+            for user in ["uid=mail1", "uid=mail2"] {
+                for expected in [Disconnected, Success(1)] {
+                    let mut client = run.members[0].connect();
+                    assert_eq!(client.bind("uid=dovecot", CORRECT).await, Success(0), "{site:?}");
+                    assert_eq!(client.bind(user, CORRECT).await, expected, "{site:?}");
+                }
             }
             pass(30).await;
-            assert_eq!(run.members[0].connect().bind("uid=next", CORRECT).await, Success(1), "{site:?}");
+            assert_eq!(run.members[0].connect().bind("uid=mail3", CORRECT).await, Success(1), "{site:?}");
+        });
+    }
+}
+
+#[test]
+fn one_slow_second_factor_does_not_send_other_clients_to_the_standby() {
+    for (pause, server_of_retry) in [(1, 1), (10, 0)] {
+        simulate(Site::of(&[Own; 2]), async |run| {
+            pass(20).await;
+            run.directory.backend_delay.set(|_, name, _| Duration::from_secs(if name == FIRST_USER { 35 } else { 0 }));
+            assert_eq!(run.members[0].connect().bind(FIRST_USER, CORRECT).await, Disconnected);
+            run.directory.backend_delay.set(|_, _, _| Duration::ZERO);
+            pass(pause).await;
+            for (name, server) in [("uid=other", 0), (FIRST_USER, server_of_retry), ("uid=other", 0)] {
+                assert_eq!(run.members[0].connect().bind(name, CORRECT).await, Success(server), "{pause} {name}");
+            }
         });
     }
 }
@@ -250,16 +271,16 @@ fn three_slow_rejections_at_once_are_not_repeated_at_the_standby() {
 }
 
 #[test]
-fn no_known_good_password_waits_longer_than_the_request_timeout_for_identical_binds() {
+fn identical_binds_do_not_lock_an_account_whose_known_good_password_is_now_rejected_slowly() {
     for site in variants(&Site::of(&[Own])) {
-        simulate(Site { members: 2, ..site.clone() }, async |run| {
+        simulate(Site { members: 2, rejection_seconds: 12, ..site.clone() }, async |run| {
             pass(20).await;
             assert_eq!(bind_until_answered(run, 0, CORRECT).await, Success(0));
+            run.directory.set_password(FIRST_USER, "new");
             pass(20).await;
-            run.directory.backend_delay.set(hangs_at_primary);
-            let logins = join_all([0, 0, 1, 1].map(|member| bind_until_answered(run, member, CORRECT)));
-            assert!(timeout(Duration::from_secs(14), logins).await.is_err());
-            assert_eq!(binds(run), [0; 5], "{site:?}");
+            let logins = join_all((0..8).map(|number| bind_until_answered(run, number % 2, CORRECT)));
+            assert_eq!(logins.await, [REJECTED; 8], "{site:?}");
+            assert_eq!(binds(run), [0; 3], "one login and two failures: {site:?}");
         });
     }
 }

@@ -33,12 +33,8 @@ impl Deadline {
     /// After `requestTimeoutSeconds`, that includes a bind whose client has left. Clients that give up and try again
     /// every few seconds would otherwise use up the proxy's connections.
     pub(super) fn is_over(self, worker: &Worker, client: &Transport) -> bool {
-        self.left(worker).is_zero() || (self.has_timed_out(worker) && client.is_hung_up())
-    }
-
-    /// Returns true once `requestTimeoutSeconds` has passed since the bind arrived.
-    pub(super) fn has_timed_out(self, worker: &Worker) -> bool {
-        worker.now().since(self.began) >= worker.with_settings(|settings| settings.request_timeout)
+        let timeout = worker.with_settings(|settings| settings.request_timeout);
+        self.left(worker).is_zero() || (worker.now().since(self.began) >= timeout && client.is_hung_up())
     }
 
     /// Completes when [`Self::is_over`] holds.
@@ -68,7 +64,6 @@ impl Deadline {
             }
         };
         tokio::select! {
-            biased;
             _ = must_close => {}
             () = given_up => {}
         }

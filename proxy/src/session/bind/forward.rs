@@ -148,6 +148,8 @@ impl BindExchange<'_> {
             metrics.duration(Operation::Bind, taken);
             metrics.request(Operation::Bind, code.map_or(UpstreamResult::Other, UpstreamResult::from_code));
             worker.shared.metrics.request_forwarded(Operation::Bind, taken);
+        } else {
+            routing.report_answer_without_client(&own, bind);
         }
         let refused_at = (code != Some(code::SUCCESS)).then(|| (own.target().clone(), own.address().clone()));
         let stripped = match policy {

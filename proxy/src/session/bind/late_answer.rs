@@ -3,7 +3,6 @@
 //! The directory counts a bind whether or not its client waits. If the answer were not cached, an old password would
 //! fail once more at each attempt.
 
-use bindproxy_core::decision::flow::Waiters;
 use bindproxy_core::decision::step::StepResult;
 
 use super::BindExchange;
@@ -43,14 +42,13 @@ impl FlowDriver<'_, '_> {
             } else if outlook.is_overdue && self.lock.is_some() && self.attempt.count_as_failure() {
                 self.lock = None;
             }
-            // One lost bind must not stall a service account. The time counts from the bind's arrival, because identical
-            // binds have also waited while this one waited for another member's.
-            let worker = &self.exchange.session.worker;
-            let is_known_good = self.attempt.flow.is_known_good(worker.shared.gate.cache());
-            let stalls_logins = is_known_good && self.exchange.deadline.has_timed_out(worker);
+            // One lost bind must not stall a service account. Only the next identical bind is forwarded, because all of
+            // them together could lock the account if the password has just been changed.
+            let is_known_good = self.attempt.flow.is_known_good(self.exchange.session.worker.shared.gate.cache());
+            let stalls_logins = outlook.is_overdue && is_known_good;
             if is_awaited && (stalls_logins || outlook.standing != Standing::Chosen) {
                 is_awaited = false;
-                self.attempt.release_waiters(if stalls_logins { Waiters::All } else { Waiters::Next });
+                self.attempt.release_waiters();
                 (self.lock, self.slot) = (None, None);
             }
             if self.exchange.has_client && self.exchange.sends_client_away(outlook, !is_known_good) {

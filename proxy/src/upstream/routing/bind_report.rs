@@ -85,6 +85,12 @@ impl Routing {
         own.target().observe(own.address(), Observation::SentAway { login: hash_of(bind) });
     }
 
+    /// Notes that a bind was answered after [`Self::report_sent_away`], so that it was only slow.
+    #[cold]
+    pub fn report_answer_without_client(&self, own: &ExclusiveConnection, bind: &Bind) {
+        own.target().observe(own.address(), Observation::AnsweredWithoutClient { login: hash_of(bind) });
+    }
+
     /// Notes that an overdue bind was answered after all. Returns true if the answer shows that the server works, and
     /// should be reported like any other.
     ///

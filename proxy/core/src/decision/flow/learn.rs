@@ -112,9 +112,7 @@ impl<D: Driver> FlowContext<'_, D> {
             self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(&answered, class));
         }
         self.out.add(settled);
-        if class.is_some() {
-            self.flow.stop_counting_as_failure(self.cache, self.out);
-        }
+        self.flow.stop_counting_as_failure(self.cache, self.out);
         let admission = &self.flow.admission;
         // A burst of concurrent logins is not reported when it is sent, unless the account logs in constantly. Now that
         // a login of the burst has failed, the burst may have locked the account, so report it.

@@ -40,7 +40,6 @@ use self::judgment::Judgment;
 use self::screen::AccountRead;
 use self::shadow::Shadow;
 use self::slow_bind::UnansweredFailure;
-pub use self::slow_bind::Waiters;
 pub use self::waits::{LOGIN_DRAIN_TIME, max_logins_in_flight};
 use super::account_lock::AccountLock;
 use super::accounts::{Accounts, Read};

@@ -14,23 +14,11 @@ pub(super) struct UnansweredFailure {
     at: Tick,
 }
 
-/// Which of the identical binds that wait for a slow bind go to the directory without its answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Waiters {
-    /// The others then wait for that one.
-    Next,
-    All,
-}
-
 impl Flow {
-    /// Lets identical binds go to the directory, at any member. This flow still records its own answer.
-    pub fn release_waiters<W>(&mut self, waiters: Waiters, cache: &BindCache<W>, now: Tick, out: &mut Output<W>) {
-        let conclusion = match waiters {
-            Waiters::Next => Conclusion::Fault,
-            Waiters::All => Conclusion::Success,
-        };
+    /// Lets the next identical bind go to the directory, at any member. This flow still records its own answer.
+    pub fn release_waiters<W>(&mut self, cache: &BindCache<W>, now: Tick, out: &mut Output<W>) {
         if let Some(lease) = &mut self.lease {
-            out.add(cache.conclude(lease.split_off_waiters(), conclusion, now));
+            out.add(cache.conclude(lease.split_off_waiters(), Conclusion::Fault, now));
         }
     }
 
