@@ -93,6 +93,12 @@ impl Case<'_> {
             .is_some_and(|it| matches!(&it.task, Task::LogIn { password, .. } if password != CORRECT))
     }
 
+    /// Returns true if a server that lacks the account has rejected this login, now or earlier.
+    pub fn follows_false_rejection(&self) -> bool {
+        let Some(Attempt { task: Task::LogIn { name, .. }, ended, .. }) = self.difference.attempt else { return false };
+        self.proxied.false_rejections.get(name).is_some_and(|rejections| rejections[0].0 <= *ended)
+    }
+
     pub fn is_cached(&self) -> bool {
         self.wrong_answer().is_some_and(|it| it.is_cached)
     }
@@ -164,6 +170,10 @@ impl Site {
     /// Returns true if a working server shows the health checks something that this incomplete server lacks.
     pub fn has_witness_against(&self, server: usize) -> bool {
         let shows_more = |it: &Server| it.has_context_csn || self.servers[server].data == Data::Empty;
-        self.has(|it| it.works() && (!it.is_closed || self.has_correct_password()) && shows_more(it))
+        self.has(|it| self.can_see_working(it) && shows_more(it))
+    }
+
+    pub fn can_see_working(&self, server: &Server) -> bool {
+        server.works() && (!server.is_closed || self.has_correct_password())
     }
 }

@@ -31,8 +31,6 @@ pub enum Logged {
         name: String,
         /// True if the answer takes more than a second.
         is_slow: bool,
-        /// The server's [`changes`](super::site::Server::changes) when the bind arrived.
-        changes: u32,
     },
     ServiceAccountAccepted {
         password: u32,
@@ -114,6 +112,12 @@ impl Directory {
         self.changed.notify_waiters();
     }
 
+    pub fn set_password(&self, name: &str, password: &str) {
+        for host in &self.servers {
+            host.replica.borrow_mut().set_password(name, password, self.started.elapsed());
+        }
+    }
+
     async fn until(&self, holds: impl Fn(&Site) -> bool) {
         while !holds(&self.site()) {
             self.changed.notified().await;
@@ -135,15 +139,16 @@ impl Directory {
     }
 
     async fn serve(&self, number: usize, mut pipe: Pipe) -> Option<()> {
+        let opened = Instant::now();
         self.accept(number, &pipe).await?;
+        let mut in_backlog = opened.elapsed();
         let mut session = SessionState::default();
         loop {
             let (octets, peek) = pipe.message().await?;
             if op::response_to(peek.op).is_none() {
                 continue;
             }
-            let (request, arrived) = (Request::of(&octets, peek), Instant::now());
-            let changes = self.site().servers[number].changes;
+            let (request, arrived) = (Request::of(&octets, peek), Instant::now() - std::mem::take(&mut in_backlog));
             let mut delay = Duration::from_millis(self.site().latency_milliseconds);
             if let Some((name, password)) = request.credentials {
                 self.binds.borrow_mut().push((number, name.to_owned()));
@@ -172,9 +177,7 @@ impl Directory {
                     && self.servers[number].replica.borrow().has(name)
                 {
                     let is_slow = arrived.elapsed() + delay > Duration::from_secs(1);
-                    self.log
-                        .borrow_mut()
-                        .push((number, Logged::OldPasswordFailed { name: name.to_owned(), is_slow, changes }));
+                    self.log.borrow_mut().push((number, Logged::OldPasswordFailed { name: name.to_owned(), is_slow }));
                 }
                 if result == code::INVALID_CREDENTIALS && !delay.is_zero() {
                     sleep(delay).await;

@@ -3,14 +3,16 @@
 
 use super::case::Case;
 use super::cast::Application::{ListingJob, NeverReconnects};
-use super::client::Response::Refused;
+use super::client::Response::{Disconnected, Error, Refused};
 use super::directory::BACKLOG;
+use super::oracle::Violation::{
+    self, BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
+    SearchFailedBesideWorkingServer, ServiceAccountFailedAgain, UnansweredRequestImprovedHealth,
+};
 use super::site::Condition::{Silent, Stalled, Up};
 use super::site::{Data, Event, Server, Site};
-use super::twin::Harm::{
-    CorrectPasswordRejected, FewerEntries, MoreFailures, NotServed, NotServedBesideFailedSuffix,
-    ServiceAccountFailedAgain,
-};
+use super::twin::Harm::{CorrectPasswordRejected, FewerEntries, MoreFailures, NotServed, Violates};
+use crate::codec::code::BUSY;
 
 /// The documented time within which service is restored for every client.
 const FAILOVER: u64 = 30;
@@ -80,7 +82,8 @@ pub const EXCEPTIONS: &[Exception] = &[
         name: "all servers stall for 25 seconds",
         page: LIMITATIONS,
         applies: |it| {
-            (it.is(NotServed) || it.is(MoreFailures)) && it.lasts(PAUSE, 0, |site| !site.has(|it| !it.is_gone()))
+            let all_stall = |site: &Site| !site.has(|it| !it.is_gone() && it.condition != Stalled);
+            (it.is(NotServed) || it.is(MoreFailures)) && it.lasts(PAUSE, 0, all_stall)
         },
     },
     Exception {
@@ -100,9 +103,20 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "no server is healthy, and the proxy prefers another fault",
+        name: "no server is healthy, as far as the checks can see",
         page: Some("design/upstreams.md#degraded-servers"),
-        applies: |it| it.is(NotServed) && it.has_standby() && it.ever(0, |site| !site.has(Server::works)),
+        applies: |it| {
+            let has_none = |site: &Site| !site.has(|it| site.can_see_working(it));
+            it.is(NotServed) && (it.has_standby() || it.got(Error(BUSY))) && it.ever(0, has_none)
+        },
+    },
+    Exception {
+        name: "concurrent logins of the service account fail together",
+        page: Some("design/binds.md#logins-of-the-proxys-service-account"),
+        applies: |it| {
+            let has_queue = it.ever(REQUEST_TIMEOUT, |site| site.has(|it| matches!(it.condition, Silent | Stalled)));
+            it.is(Violates(ServiceAccountFailedAgain)) && has_queue && it.has_event(2, |it| it == Event::ChangePassword)
+        },
     },
     Exception {
         name: "a rejection by a server that may be incomplete is withheld",
@@ -152,20 +166,46 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "a half-filled standby gives a short list",
+        name: "a half-filled standby is trusted, and gives a short list",
         page: None,
         applies: |it| {
-            is_short_list(it) && it.at_wrong_answer(DETECTION, |site, server| !site.has_witness_against(server))
+            let is_tested = |site: &Site| site.has(|it| it.copied > 0) && !site.has(|it| site.can_see_working(it));
+            let stays_trusted = it.is(Violates(UnansweredRequestImprovedHealth))
+                || it.is(Violates(SearchFailedBesideWorkingServer))
+                || it.is(Violates(BindAtEmptyServer))
+                || it.is(Violates(Violation::CorrectPasswordRejected));
+            (is_short_list(it) && it.at_wrong_answer(DETECTION, |site, server| !site.has_witness_against(server)))
+                || (stays_trusted && it.ever(EVER, is_tested))
         },
     },
-    Exception { name: "an emptied standby rejects correct passwords", page: None, applies: is_beside_lost_database },
-    Exception { name: "a failure at an empty server outlasts the rebuild", page: None, applies: |it| it.is_cached() },
+    Exception {
+        name: "an emptied standby rejects correct passwords",
+        page: None,
+        applies: |it| {
+            is_beside_lost_database(it)
+                || (it.is(Violates(EmptyResultFromIncompleteServer)) && it.ever(0, has_lost_database))
+        },
+    },
+    Exception {
+        name: "a failure at an incomplete server is not withdrawn",
+        page: None,
+        applies: |it| it.is_cached() || (it.is(NotServed) && it.got(Disconnected) && it.follows_false_rejection()),
+    },
+    Exception {
+        name: "an old password fails again at a server that hides its account",
+        page: None,
+        applies: |it| {
+            let hides =
+                |site: &Site| site.reads_accounts && !site.has_correct_password() && site.has(|it| it.is_closed);
+            it.is(Violates(OldPasswordFailedAgain)) && it.ever(EVER, hides)
+        },
+    },
     Exception {
         name: "a failing second suffix fails requests for the first",
         page: None,
         applies: |it| {
-            let has_failed_suffix = it.ever(FAILOVER, |site| site.has(|it| it.has_failed_suffix));
-            it.is(NotServedBesideFailedSuffix) || (it.is(NotServed) && has_failed_suffix)
+            (it.is(NotServed) || it.is(Violates(LoginFailedBesideHealthyServer)))
+                && it.ever(FAILOVER, |site| site.has(|it| it.has_failed_suffix))
         },
     },
     Exception {
@@ -178,8 +218,16 @@ pub const EXCEPTIONS: &[Exception] = &[
             // After a client's bind has failed, the health check binds with an invented name.
             let is_check_rejected = it.has_standby() && it.ever(EVER, |site| site.has(|it| !it.works()));
             let misleads_checks = rejection_seconds > REQUEST_TIMEOUT && (is_service_rejected || is_check_rejected);
-            (is_service_rejected && (it.is(ServiceAccountFailedAgain) || (it.is(NotServed) && has_soft_lockout)))
+            (is_service_rejected
+                && (it.is(Violates(ServiceAccountFailedAgain)) || (it.is(NotServed) && has_soft_lockout)))
                 || (misleads_checks && (it.is(NotServed) || it.wrong_answer().is_some()))
+        },
+    },
+    Exception {
+        name: "a rejected password of the service account is tried again after a rebuild",
+        page: None,
+        applies: |it| {
+            it.is(Violates(ServiceAccountFailedAgain)) && it.ever(EVER, |site| site.has(|it| it.data != Data::Complete))
         },
     },
 ];
@@ -190,8 +238,11 @@ fn is_short_list(case: &Case<'_>) -> bool {
 
 /// Returns true if an incomplete server has answered while a complete one had only its database unavailable.
 fn is_beside_lost_database(case: &Case<'_>) -> bool {
-    let has_lost_database = |it: &Server| it.data == Data::Complete && !it.is_gone() && !it.works();
-    case.at_wrong_answer(DETECTION, |site, _| site.has(has_lost_database) && !site.has(Server::works))
+    case.at_wrong_answer(DETECTION, |site, _| has_lost_database(site))
+}
+
+fn has_lost_database(site: &Site) -> bool {
+    site.has(|it| it.data == Data::Complete && !it.is_gone()) && !site.has(Server::works)
 }
 
 #[test]
@@ -199,6 +250,9 @@ fn each_exception_names_a_section_of_the_manual() {
     for (file, anchor) in EXCEPTIONS.iter().filter_map(|exception| exception.page?.split_once('#')) {
         let page = std::fs::read_to_string(format!("{}/../docs/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let mut headings = page.lines().filter_map(|line| line.strip_prefix('#')?.split_once(' '));
-        assert!(headings.any(|(_, it)| it.to_lowercase().replace(',', "").replace(' ', "-") == anchor), "{anchor}");
+        assert!(
+            headings.any(|(_, it)| it.to_lowercase().replace([',', '\''], "").replace(' ', "-") == anchor),
+            "{anchor}"
+        );
     }
 }

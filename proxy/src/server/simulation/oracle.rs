@@ -28,7 +28,7 @@ const RELOAD_SECONDS: u64 = 3;
 /// threshold of 5.
 const FAILURES_WITHOUT_CONTROL: usize = 3;
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Violation {
     UnansweredRequestImprovedHealth,
     BindAtEmptyServer,
@@ -49,7 +49,7 @@ pub enum Violation {
 impl Violation {
     /// Returns true if the violated guarantee applies at this site. Most have time limits that need health checks, and
     /// servers that respond at once to a connection and to a rejected bind.
-    pub fn applies_at(&self, site: &Site) -> bool {
+    pub fn applies_at(self, site: &Site) -> bool {
         let is_prompt = site.has_health_checks && site.rejection_seconds == 0 && site.accepts_per_second.is_none();
         is_prompt
             || matches!(self, Self::ServiceAccountFailedAgain | Self::OldPasswordFailedAgain | Self::InventedResult)
@@ -89,9 +89,6 @@ struct History {
     has_hidden_entries: bool,
 }
 
-/// A server, and how often its state has changed.
-type Place = (usize, u32);
-
 pub struct Oracle {
     pub now: u64,
     site: Site,
@@ -113,8 +110,10 @@ pub struct Oracle {
     removals: Vec<(u64, BTreeSet<usize>)>,
     last_in_use: BTreeSet<usize>,
     old_password_allowance: usize,
-    /// For each name, the places of its failures, and whether they were slow.
-    old_password_failures: BTreeMap<String, Vec<(Place, bool)>>,
+    /// For each name, the number of all failures, and of those that count toward the allowance.
+    old_password_failures: BTreeMap<String, (usize, usize)>,
+    /// When the proxy last had a reason to give up a server.
+    last_fault: Option<u64>,
     /// True if users log in more than once, so that a server which rejects them becomes suspect.
     has_known_good_passwords: bool,
     /// The password in the directory at the start.
@@ -132,6 +131,7 @@ impl Oracle {
     pub fn new(site: Site, traffic: Traffic, has_known_good_passwords: bool) -> Self {
         Self {
             has_known_good_passwords,
+            last_fault: None,
             traffic,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
@@ -244,6 +244,10 @@ impl Oracle {
             let is_long_silent = server.condition == Condition::Silent && it.failing >= PAUSE_SECONDS;
             count(&mut it.without_long_silence, !is_long_silent, step);
         }
+        let lacks_password = self.site.has_service_account && !can_log_in;
+        if self.site.has(|it| !it.works()) || self.site.has_unlike_servers() || lacks_password {
+            self.last_fault = Some(self.now);
+        }
         self.compare_servers();
         self.note_removals(run);
     }
@@ -286,9 +290,7 @@ impl Oracle {
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
         match line {
             Logged::Login { name } => return self.check_bind(server, name),
-            Logged::OldPasswordFailed { name, is_slow, changes } => {
-                return self.check_old_password((server, changes), name, is_slow);
-            }
+            Logged::OldPasswordFailed { name, is_slow } => return self.check_old_password(name, is_slow),
             Logged::ServiceAccountAccepted { password } => {
                 _ = self.acceptances.entry(password).or_default().insert(server)
             }
@@ -302,18 +304,15 @@ impl Oracle {
         Ok(())
     }
 
-    /// An identical bind does not wait for a slow one at a server that the proxy has given up. So a slow failure may be
-    /// followed by one elsewhere, but not by one at the same server in the same state.
-    fn check_old_password(&mut self, place: Place, name: String, is_slow: bool) -> Result<(), Violation> {
-        let failures = self.old_password_failures.entry(name).or_default();
-        let earlier = failures.iter().filter(|(other, was_slow)| !was_slow || (*other == place)).count();
-        let is_overtaken = is_slow && failures.iter().all(|(other, _)| *other != place);
-        failures.push((place, is_slow));
-        if earlier < self.old_password_allowance || is_overtaken {
-            Ok(())
-        } else {
-            Err(Violation::OldPasswordFailedAgain)
-        }
+    /// An identical bind does not wait for a slow one at a server that the proxy has given up. So around a fault, slow
+    /// failures are limited only by the threshold.
+    fn check_old_password(&mut self, name: String, is_slow: bool) -> Result<(), Violation> {
+        let is_overtaken = is_slow && self.last_fault.is_some_and(|at| self.now < at + 2 * FAILOVER_SECONDS);
+        let (all, counted) = self.old_password_failures.entry(name).or_default();
+        *all += 1;
+        *counted += usize::from(!is_overtaken);
+        let is_within_limits = *counted <= self.old_password_allowance && *all < self.old_password_allowance + 4;
+        if is_within_limits { Ok(()) } else { Err(Violation::OldPasswordFailedAgain) }
     }
 
     /// Returns how often a service account password may fail. The preferred server has one attempt, and all others

@@ -42,7 +42,7 @@ fn a_pause_of_the_only_server_ends_no_connection() {
 #[test]
 fn the_probes_of_three_members_do_not_overload_a_server_that_has_paused() {
     let site = Site { members: 3, accepts_per_second: Some(20), ..Site::of(&[Own]) };
-    play([Story { applications: vec![Sssd], ..Story::of(site, &[(Becomes(0, Silent), 90), (Becomes(0, Up), 30)]) }]);
+    play([Story { traffic: Quiet, ..Story::of(site, &[(Becomes(0, Silent), 90), (Becomes(0, Up), 30)]) }]);
 }
 
 /// When a fault is fixed, delete its expected failure, and move its story to the other tests.
@@ -69,8 +69,30 @@ fn each_expected_failure_still_happens() {
             },
             &[(Holds(1, Partial), 0), (Remove(1), 9), (Holds(1, Complete), 21), (Add(1), 76)],
         ),
+        Story {
+            traffic: SearchesFirst,
+            ..story(
+                Phone,
+                Site { reads_accounts: true, shows_users: true, ..Site::of(&[SharedName; 2]) }
+                    .after(CloseToAnonymous(0)),
+                &[(Becomes(1, Refusing), 22)],
+            )
+        },
         story(Sssd, Site { has_soft_lockout: true, ..two_suffixes }, &[(SuffixFails(0), 100)]),
-        story(Sssd, Site { rejection_seconds: 2, ..site }, &[(ChangePassword, 22)]),
+        story(Sssd, Site { rejection_seconds: 2, ..site.clone() }, &[(ChangePassword, 22)]),
+        Story {
+            applications: vec![TwoAddresses, Sssd],
+            ..Story::of(
+                Site { members: 3, ..site },
+                &[
+                    (ChangePassword, 22),
+                    (Holds(1, Empty), 4),
+                    (Becomes(0, Stalled), 22),
+                    (Copies(1, 4), 22),
+                    (Holds(1, Complete), 30),
+                ],
+            )
+        },
     ];
     let expected: Vec<_> = EXCEPTIONS.iter().filter(|it| it.page.is_none()).collect();
     assert_eq!(expected.len(), stories.len());

@@ -104,11 +104,7 @@ impl Replica {
             self.directory.put(Entry::new(&format!("cn=policy,{BASE}"), &policy));
             self.copy(SERVICE_ACCOUNT, &self.service_password.to_string());
             if std::mem::replace(&mut self.service_password, site.directory_password) != site.directory_password {
-                self.directory.set_password(
-                    SERVICE_ACCOUNT,
-                    site.directory_password.to_string().as_bytes(),
-                    PASSWORD_AGE + now,
-                );
+                self.set_password(SERVICE_ACCOUNT, &site.directory_password.to_string(), now);
             }
         }
     }
@@ -123,6 +119,10 @@ impl Replica {
             let entry = Entry::new(name, &attributes).with_password(password);
             self.directory.put(Entry { password_changed: Some(Duration::ZERO), ..entry });
         }
+    }
+
+    pub fn set_password(&mut self, name: &str, password: &str, now: Duration) {
+        self.directory.set_password(name, password.as_bytes(), PASSWORD_AGE + now);
     }
 
     pub fn has(&self, name: &str) -> bool {

@@ -8,7 +8,7 @@ use super::exceptions::EXCEPTIONS;
 use super::shrink::{literal, shrink};
 use super::story::Story;
 
-const SHOWN_FAILURES: usize = 40;
+const SHOWN_FAILURES: usize = 10;
 const THREADS: usize = 2;
 
 pub fn variable(name: &str) -> Option<u64> {
@@ -32,7 +32,7 @@ pub fn play_all(stories: &[(String, Story)]) {
                 *differences += count;
             }
             if let Some(violation) = outcome.violation {
-                println!("{label}: {violation}");
+                println!("{label}: {violation:?}");
                 failures.lock().push((index, violation));
             }
         }
@@ -44,11 +44,11 @@ pub fn play_all(stories: &[(String, Story)]) {
         println!("{stories:7} with {differences:7} differences: {} ({page})", exception.name);
     }
     let mut failures = failures.into_inner();
-    failures.sort();
+    failures.sort_by_key(|(index, _)| *index);
     for (index, violation) in failures.iter().take(SHOWN_FAILURES) {
         let (label, story) = &stories[*index];
         let story = shrink(story);
-        println!("\n{label}: {violation} in\n{}\n{}", literal(&story), story.play().trace);
+        println!("\n{label}: {violation:?} in\n{}\n{}", literal(&story), story.play().trace);
     }
     assert!(failures.is_empty(), "{} of {} stories failed", failures.len(), stories.len());
 }

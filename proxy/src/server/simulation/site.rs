@@ -96,8 +96,6 @@ pub struct Server {
     pub is_configured: bool,
     /// A restart closes all connections.
     pub restarts: u32,
-    /// How often the condition or the data have been set.
-    pub changes: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,7 +154,6 @@ impl Site {
             is_listed: true,
             is_configured: true,
             restarts: 0,
-            changes: 0,
         });
         Self {
             servers: servers.collect(),
@@ -186,9 +183,6 @@ impl Site {
     }
 
     pub fn after(mut self, event: Event) -> Self {
-        if let Event::Becomes(server, _) | Event::Holds(server, _) = event {
-            self.servers[server].changes += 1;
-        }
         match event {
             Event::Becomes(server, condition) => {
                 self.servers[server].condition = condition;

@@ -41,8 +41,8 @@ pub struct Story {
 }
 
 pub struct Outcome {
-    /// The first rule that the story has violated.
-    pub violation: Option<String>,
+    /// The first harm that no exception explains.
+    pub violation: Option<Harm>,
     /// The exception for each difference from the direct twin.
     pub exceptions: Vec<&'static Exception>,
     pub trace: String,
@@ -58,9 +58,6 @@ impl Story {
     /// Plays the story through the proxies, and then without them.
     pub fn play(&self) -> Outcome {
         let (mut outcome, proxied) = self.play_proxied();
-        if outcome.violation.is_some() {
-            return outcome;
-        }
         let timeline = Timeline::new(&self.site, seconds(WARM_UP_SECONDS), &self.steps);
         for difference in twin::differences(&proxied, &self.play_directly(), &timeline) {
             let case = Case { difference: &difference, timeline: &timeline, proxied: &proxied };
@@ -69,7 +66,7 @@ impl Story {
             writeln!(outcome.trace, "{verdict}: {:?}: {}", difference.harm, difference.detail).unwrap();
             match exception {
                 Some(exception) => outcome.exceptions.push(exception),
-                None => _ = outcome.violation.get_or_insert_with(|| format!("{:?}", difference.harm)),
+                None => _ = outcome.violation.get_or_insert(difference.harm),
             }
         }
         outcome
@@ -95,9 +92,16 @@ impl Story {
                 violations: Vec::new(),
                 trace: String::new(),
             };
-            let violation = stage.play().await.err().map(|violation| format!("{violation:?}"));
-            let outcome = Outcome { violation, exceptions: Vec::new(), trace: stage.report() };
-            (outcome, Record { violations: stage.violations, ..Record::of(run, began, attempts.take()) })
+            stage.play().await;
+            let outcome = Outcome { violation: None, exceptions: Vec::new(), trace: stage.report() };
+            (
+                outcome,
+                Record {
+                    violations: stage.violations,
+                    has_logins: self.traffic != Traffic::Quiet || !self.applications.is_empty(),
+                    ..Record::of(run, began, attempts.take())
+                },
+            )
         })
     }
 
@@ -127,36 +131,34 @@ struct Stage<'a> {
     pool: JoinSet<()>,
     /// One client stays connected to each server.
     connected: Vec<(usize, Client)>,
-    violations: Vec<(Duration, Harm)>,
+    violations: Vec<(Duration, Violation)>,
     trace: String,
 }
 
 impl Stage<'_> {
-    async fn play(&mut self) -> Result<(), Violation> {
-        self.advance(WARM_UP_SECONDS).await?;
+    async fn play(&mut self) {
+        self.advance(WARM_UP_SECONDS).await;
         for &(event, seconds) in &self.story.steps {
             self.note(format_args!("{event:?}"));
             self.run.apply(event);
             self.oracle.note_event(event, self.run);
-            self.advance(seconds).await?;
+            self.advance(seconds).await;
         }
-        Ok(())
     }
 
-    async fn advance(&mut self, seconds: u64) -> Result<(), Violation> {
+    async fn advance(&mut self, seconds: u64) {
         for _ in 0..seconds {
             self.send_binds();
             pass(1).await;
             let checked = self.oracle.tick(self.run);
-            self.judge(checked)?;
+            self.judge(checked);
             for (server, line) in self.run.directory.log.take() {
                 self.note(format_args!("  server {server}: {line:?}"));
                 let checked = self.oracle.check_log(server, line);
-                self.judge(checked)?;
+                self.judge(checked);
             }
-            self.check_clients()?;
+            self.check_clients();
         }
-        Ok(())
     }
 
     fn send_binds(&mut self) {
@@ -177,16 +179,16 @@ impl Stage<'_> {
         }
     }
 
-    fn check_clients(&mut self) -> Result<(), Violation> {
+    fn check_clients(&mut self) {
         if let Some(ended) = self.pool.try_join_next() {
             ended.unwrap();
-            return Err(Violation::InventedResult);
+            self.judge(Err(Violation::InventedResult));
         }
         while let Some(ended) = self.logins.try_join_next() {
             let (login, client) = ended.unwrap();
             self.note(format_args!("  user{}: search {:?}, bind {:?}", login.began, login.search, login.response));
             let checked = self.oracle.check_login(&login);
-            self.judge(checked)?;
+            self.judge(checked);
             if let Some((Response::Success(server), client)) = login.response.zip(client)
                 && self.connected.iter().all(|(other, _)| *other != server)
             {
@@ -195,29 +197,20 @@ impl Stage<'_> {
         }
         for (server, client) in std::mem::take(&mut self.connected) {
             let checked = self.oracle.check_client(server, client.is_connected());
-            self.judge(checked)?;
+            self.judge(checked);
             if client.is_connected() {
                 self.connected.push((server, client));
             } else {
                 self.note(format_args!("  the client of server {server} is disconnected"));
             }
         }
-        Ok(())
     }
 
-    /// Ends the story at a violation, unless an expected failure may explain it.
-    fn judge(&mut self, checked: Result<(), Violation>) -> Result<(), Violation> {
-        let site = self.run.directory.site();
-        let harm = match checked {
-            Err(violation) if !violation.applies_at(&site) => return Ok(()),
-            Err(Violation::ServiceAccountFailedAgain) => Harm::ServiceAccountFailedAgain,
-            Err(Violation::LoginFailedBesideHealthyServer) if site.has(|it| it.has_failed_suffix) => {
-                Harm::NotServedBesideFailedSuffix
-            }
-            checked => return checked,
-        };
-        self.violations.push((seconds(self.oracle.now), harm));
-        Ok(())
+    fn judge(&mut self, checked: Result<(), Violation>) {
+        if let Some(violation) = checked.err().filter(|it| it.applies_at(&self.story.site)) {
+            self.note(format_args!("{violation:?}"));
+            self.violations.push((seconds(self.oracle.now), violation));
+        }
     }
 
     fn report(&self) -> String {

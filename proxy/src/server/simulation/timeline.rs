@@ -49,10 +49,12 @@ impl Timeline {
     /// Returns true if `holds` has been true for at least `length` without interruption, at some time in this period.
     pub fn lasts(&self, length: Duration, from: Duration, to: Duration, holds: impl Fn(&Site) -> bool) -> bool {
         let mut began = None;
-        self.periods().take_while(|(since, ..)| *since <= to).any(|(since, end, site)| {
-            began = holds(site).then(|| began.unwrap_or(since));
-            from <= end && began.is_some_and(|began| began + length <= end.min(to))
-        })
+        self.periods().take_while(|(since, ..)| *since <= to).filter(|(since, end, _)| since < end).any(
+            |(since, end, site)| {
+                began = holds(site).then(|| began.unwrap_or(since));
+                from <= end && began.is_some_and(|began| began + length <= end.min(to))
+            },
+        )
     }
 
     pub fn has_event(&self, from: Duration, to: Duration, is_meant: impl Fn(Event) -> bool) -> bool {

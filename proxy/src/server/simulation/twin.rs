@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use super::cast::{Attempt, Task};
 use super::client::Response;
+use super::oracle::Violation;
 use super::run::Run;
 use super::site::{CORRECT, Condition, Server};
 use super::timeline::{Timeline, seconds};
 use crate::codec::code;
 
 /// How many connections a member may open in 30 seconds to a server that has been silent for 30 seconds: six health
-/// checks, three probes, and as many again for the test of a changed configuration.
-const CONNECTIONS_IN_OUTAGE: usize = 18;
-/// Without health checks or a working server, clients may try the server too, about once a second.
-const CONNECTIONS_OF_CLIENTS: usize = 30;
+/// checks, three probes, and up to 15 for policy discovery and the test of a changed configuration.
+const CONNECTIONS_IN_OUTAGE: usize = 24;
+/// Without health checks or a working server, the requests of clients may try the server too.
+const CONNECTIONS_OF_CLIENTS: usize = 60;
 
 /// What has happened in one run of a story. Times count from the story's start.
 #[derive(Debug, Default)]
@@ -24,8 +25,9 @@ pub struct Record {
     pub failures: BTreeMap<(String, String), Vec<(Duration, usize)>>,
     /// When and where a server that lacks the account has rejected each name's correct password.
     pub false_rejections: BTreeMap<String, Vec<(Duration, usize)>>,
-    /// The violations of absolute guarantees that an expected failure may explain.
-    pub violations: Vec<(Duration, Harm)>,
+    /// False if the only clients are phones.
+    pub has_logins: bool,
+    pub violations: Vec<(Duration, Violation)>,
     pub locked: BTreeSet<String>,
     pub connections: Vec<(Duration, usize)>,
 }
@@ -57,8 +59,8 @@ pub enum Harm {
     /// The proxy has accepted an incorrect password, or has sent a result of its own.
     InventedResult,
     TooManyConnections,
-    ServiceAccountFailedAgain,
-    NotServedBesideFailedSuffix,
+    /// An absolute guarantee is violated, whatever happens in the twin.
+    Violates(Violation),
 }
 
 #[derive(Clone, Debug)]
@@ -83,8 +85,8 @@ pub fn differences<'a>(proxied: &'a Record, direct: &Record, timeline: &Timeline
         }
     }
     let whole = |harm, from, to, detail| Difference { harm, from, to, attempt: None, detail };
-    for &(at, harm) in &proxied.violations {
-        found.push(whole(harm, at, at, format!("at {at:?}")));
+    for &(at, violation) in &proxied.violations {
+        found.push(whole(Harm::Violates(violation), at, at, format!("at {at:?}")));
     }
     // The absolute rules judge the other users, who have no twins.
     let is_cast =
@@ -110,7 +112,8 @@ pub fn differences<'a>(proxied: &'a Record, direct: &Record, timeline: &Timeline
         };
         let limit = || {
             let is_tried = !site.has_health_checks || timeline.ever(from, to, |it| !it.has(Server::works));
-            site.members * (CONNECTIONS_IN_OUTAGE + if is_tried { CONNECTIONS_OF_CLIENTS } else { 0 })
+            site.members
+                * (CONNECTIONS_IN_OUTAGE + if is_tried && proxied.has_logins { CONNECTIONS_OF_CLIENTS } else { 0 })
         };
         if is_outage()
             && let count = later.filter(|(_, other)| *other == server).count()
