@@ -166,8 +166,8 @@ impl Oracle {
             self.has_edit = true;
         }
         self.has_changed_servers |= matches!(event, Event::Add(_) | Event::Remove(_) | Event::List(_) | Event::Omit(_));
-        // An empty server looks like a password backend outage. Its end clears the suspected failures, and a password that
-        // a suspect server rejects is forwarded a second time.
+        // An empty server looks like a password backend outage. Its end clears the suspected failures, and a password
+        // that a suspect server rejects is forwarded a second time.
         if self.has_known_good_passwords && matches!(event, Event::Holds(_, Data::Empty | Data::Partial)) {
             self.old_password_allowance += 2;
         }

@@ -175,7 +175,8 @@ struct Forwarded {
     /// against the spare failure.
     spent: Option<u32>,
     is_stale: bool,
-    /// True if the password is known-bad, and is retried before its cached failure has ended, or with the spare failure.
+    /// True if the password is known-bad, and is retried before its cached failure has ended, or if it may use the
+    /// spare failure.
     is_retry: bool,
 }
 
