@@ -57,6 +57,7 @@ fn answers() -> Map<String, Value> {
         let status = ask("GET", "/api/v1/status", &Value::Null);
         let other = &status["body"]["cluster"]["members"][0];
         (&other["state"], &other["standing"]) == (&json!("alive"), &json!("joined"))
+            && other["lockout"]["reason"] == "Safe"
             && ask("GET", "/statusz", &Value::Null)["body"]["upstreams"][0]["accounts"].is_object()
     });
     assert_eq!(login(&members[0].endpoint(), &alice, "right"), 0);

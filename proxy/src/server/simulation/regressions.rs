@@ -83,13 +83,13 @@ fn each_expected_failure_still_happens() {
         Story {
             applications: vec![TwoAddresses, Sssd],
             ..Story::of(
-                Site { members: 3, ..site },
+                Site { members: 3, cache_ttl_seconds: None, ..site },
                 &[
                     (ChangePassword, 22),
                     (Holds(1, Empty), 4),
                     (Becomes(0, Stalled), 22),
                     (Copies(1, 4), 22),
-                    (Holds(1, Complete), 30),
+                    (Holds(1, Complete), 98),
                 ],
             )
         },

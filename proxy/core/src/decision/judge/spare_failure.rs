@@ -14,8 +14,8 @@ impl Evidence<'_> {
     /// failed, plus `spare`.
     ///
     /// It does not matter which of those failures still count. Each of those passwords must pass this check before it
-    /// fails again, and any other password adds just its own first failure. Until some password has failed twice, the
-    /// spare failure is unused, and a higher count is due to failures that bypassed the proxy.
+    /// fails again, and any other password adds just its own first failure. Until some password has failed twice,
+    /// failures that have bypassed the proxy since its last one are left out.
     pub(super) fn fits_verdict(&self, failures: u32, spare: u32) -> bool {
         let Some(state) = self.state.filter(|_| self.is_repeat_of_old_password()) else { return true };
         let others = self.record.failures().filter(|(_, failed)| {
@@ -23,9 +23,12 @@ impl Evidence<'_> {
                 && failed.presented.version == Some(state.password_version)
                 && !self.password.has(failed.presented.password)
         });
-        let is_spare_unused = self.record.failures().all(|(_, failed)| failed.level < LEVEL_AFTER_RETRY)
+        let is_first_retry = self.record.failures().all(|(_, failed)| failed.level < LEVEL_AFTER_RETRY)
             && self.record.failure(self.password).is_some();
-        (spare > 0 && is_spare_unused) || failures <= others.count() as u32 + spare
+        // Earlier failures may be the proxy's own, of passwords that the record has forgotten.
+        let last_seen = self.record.failures().map(|(_, failed)| failed.spent).max();
+        let failures = last_seen.filter(|_| is_first_retry && spare > 0).map_or(failures, |seen| seen.min(failures));
+        failures <= others.count() as u32 + spare
     }
 
     /// Returns true if the directory has counted a failure of this password, and nothing shows that it is correct.
