@@ -147,18 +147,19 @@ fn members(shared: &Configuration, setup: &Setup, files: &Scratch) -> Vec<Config
     if setup.is_in_shadow {
         cache += ", mode: Shadow";
     }
-    if setup.has_state_file {
-        cache += &format!(", stateFile: {}", files.join("state").display());
-    }
+    let cache = |number: usize| match setup.has_state_file {
+        true => format!("{cache}, stateFile: {}", files.join(&format!("state-{number}")).display()),
+        false => cache.clone(),
+    };
     if setup.members == 1 {
-        return vec![shared.clone().section("cache", &format!("keyFile: {}, {cache}", key.display()))];
+        return vec![shared.clone().section("cache", &format!("keyFile: {}, {}", key.display(), cache(0)))];
     }
     let cluster = Cluster::new(&files.join("cluster"), CLUSTER, setup.members);
     let member = |number| {
         // Use `Strict` coordination. In `Lease` mode, a member stops waiting for a coordinating member that answers
         // late on a busy machine, which would cost the account an extra failure.
         let member = cluster.member(number).with_coordination("Strict");
-        shared.clone().member(&MemberConfig { hash_key_file: key.clone(), ..member }, &cache)
+        shared.clone().member(&MemberConfig { hash_key_file: key.clone(), ..member }, &cache(number))
     };
     (0..setup.members).map(member).collect()
 }
