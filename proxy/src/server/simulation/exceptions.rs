@@ -173,6 +173,7 @@ pub const EXCEPTIONS: &[Exception] = &[
             let stays_trusted = it.is(Violates(UnansweredRequestImprovedHealth))
                 || it.is(Violates(SearchFailedBesideWorkingServer))
                 || it.is(Violates(BindAtEmptyServer))
+                || it.is(Violates(LoginFailedBesideHealthyServer))
                 || it.is(Violates(Violation::CorrectPasswordRejected));
             (is_short_list(it) && it.at_wrong_answer(DETECTION, |site, server| !site.has_witness_against(server)))
                 || (stays_trusted && it.ever(EVER, is_tested))
