@@ -58,6 +58,7 @@ pub(super) struct FailedLogins {
     logins: VecDeque<FailedLogin>,
     timeouts_in_a_row: u32,
     has_many_timeouts: bool,
+    /// True once an overdue bind has succeeded, which shows that the server does not delay only its rejections.
     accepts_slowly: bool,
     /// The number of "no logon server" answers. The count restarts when no failed login of that kind is on record any
     /// more.

@@ -74,7 +74,7 @@ impl Capacity {
     }
 
     /// Lets a client keep the connection on which its expired password was rejected, unless such clients hold about a
-    /// quarter of them. Most of them only leave it idle, and they cannot share, so they would starve other clients.
+    /// quarter of all connections. Most never change the password, and their idle connections cannot be shared.
     pub(crate) fn admit_expired_login(&self) -> Option<Arc<()>> {
         let holders = Arc::strong_count(&self.expired_logins) - 1;
         (holders * 4 < self.slots.usage().nearly_all as usize).then(|| self.expired_logins.clone())

@@ -38,7 +38,6 @@ impl FlowDriver<'_, '_> {
             if outlook.standing != Standing::Chosen {
                 // The client may send the bind to another server now, where its own attempt must not throttle it.
                 self.attempt.stop_counting_as_failure();
-                (self.lock, self.slot) = (None, None);
             } else if outlook.is_overdue && self.lock.is_some() && self.attempt.count_as_failure() {
                 self.lock = None;
             }

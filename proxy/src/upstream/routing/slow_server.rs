@@ -35,8 +35,8 @@ impl Destination {
 /// Whether a bind would still be sent to the server for which it waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// This includes a server that is merely slow. If its client were disconnected, it would send the bind again, and
-    /// the server would count both as failures.
+    /// The bind would still go to this server, even if the server is slow. A client that is disconnected would send the
+    /// bind again, and the server would count both as failures.
     Chosen,
     /// The server is suspect, and another can take this login. It may merely delay its rejections, unless it has been
     /// seen to accept a password as slowly.
