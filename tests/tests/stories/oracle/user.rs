@@ -109,12 +109,14 @@ fn attempt_for(history: &History, login: &Login, policy: Policy, reserve: u32) -
         return Some(format!("{counting}, and {claim}"));
     }
     let failed = history.last_failure();
-    // In OpenLDAP, OpenDJ and FreeIPA, the failure count starts over when a lockout ends. In the other directories the
-    // failures outlast the lockout, so one more would lock the account again.
-    if history.locked.is_some()
-        && history.setup.rights == Rights::Full
-        && matches!(history.kind, Kind::OpenLdap | Kind::OpenDj | Kind::FreeIpa)
-    {
+    // In OpenDJ and FreeIPA, the failure count starts over when a lockout ends. In the other directories the failures
+    // outlast the lockout, so one more would lock the account again. OpenLDAP spares the one that clears the lockout.
+    let is_failure_harmless = match history.kind {
+        Kind::OpenDj | Kind::FreeIpa => true,
+        Kind::OpenLdap => history.had_locked(now) || !history.is_close_to_lock(1),
+        Kind::DirectoryServer389 | Kind::Samba | Kind::ThreeControllers => false,
+    };
+    if history.locked.is_some() && history.setup.rights == Rights::Full && is_failure_harmless {
         return Some(format!("the lock is over, and {claim}"));
     }
     let since_failure = |at: f64, seen: f64| at > failed.max(history.forgot()) && at + seen < now;
