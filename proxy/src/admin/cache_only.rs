@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 
 use crate::config::Config;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::service_account::ServiceAccount;
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;

@@ -8,8 +8,8 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::config::{Config, Directory};
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::answer_fault::AnswerFault;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::answer_fault::AnswerFault;
 use crate::upstream::check::trial_bind;
 use crate::upstream::targets::Targets;
 

@@ -7,8 +7,8 @@ use bindproxy_core::account::{Directory, policy_discovery, suffixes};
 use bindproxy_help_desk::api::{CheckFinding, CheckResult};
 
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 

@@ -15,7 +15,7 @@ use super::file::{AppendError, Appender};
 use super::lines::Lines;
 use crate::config::{AuditFormat, AuditOutput, ServerNameError, SyslogServer};
 use crate::directory_server::connection::connect::{ConnectError, Dialer, encrypt};
-use crate::directory_server::target::{TargetAddress, TargetTls};
+use crate::directory_server::endpoint::{TargetAddress, TargetTls};
 use crate::net::stream::Transport;
 use crate::worker::settings::Settings;
 

@@ -12,7 +12,7 @@ use crate::cli::{ProbeArgs, standalone};
 use crate::clock::Clock;
 use crate::config::{HostPort, KeyExchange, TlsVersion, read_limited, server_name_of};
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::{TargetAddress, TargetTls};
+use crate::directory_server::endpoint::{TargetAddress, TargetTls};
 use crate::tls::{self, Trust};
 
 const LDAP_PORT: u16 = 389;

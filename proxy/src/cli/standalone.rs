@@ -9,10 +9,10 @@ use crate::codec::search::Entry;
 use crate::config::UpstreamPolicy;
 use crate::directory_server::affinity::UpstreamHash;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::answer_watch::AnswerWatch;
-use crate::directory_server::target::mark::CheckMark;
-use crate::directory_server::target::own_identity::OwnIdentityProofs;
-use crate::directory_server::target::{Target, TargetAddress, TargetState, TargetTls};
+use crate::directory_server::endpoint::answer_watch::AnswerWatch;
+use crate::directory_server::endpoint::mark::CheckMark;
+use crate::directory_server::endpoint::own_identity::OwnIdentityProofs;
+use crate::directory_server::endpoint::{Target, TargetAddress, TargetState, TargetTls};
 use crate::metrics::Metrics;
 use crate::upstream::check::{self, CheckError};
 

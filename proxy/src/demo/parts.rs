@@ -14,7 +14,7 @@ use super::directory::{self, ALICE};
 use super::screen::{Screen, Tone};
 use super::{DemoError, ensure_port_is_free};
 use crate::codec::code;
-use crate::directory_server::target::TargetTls;
+use crate::directory_server::endpoint::TargetTls;
 
 /// Number of failures that lock an account. The lockout lasts until the directory is restarted.
 const THRESHOLD: u32 = 3;

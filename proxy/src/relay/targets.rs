@@ -10,7 +10,7 @@ use thiserror::Error;
 use super::target::Target;
 use crate::config::{self, Loaded, RelayStrategy, RelayTarget, RelayTlsMode, Strategy};
 use crate::directory_server::affinity::UpstreamHash;
-use crate::directory_server::target::{TargetAddress, TargetTls};
+use crate::directory_server::endpoint::{TargetAddress, TargetTls};
 use crate::metrics::Metrics;
 use crate::upstream::select::{self, Candidate};
 

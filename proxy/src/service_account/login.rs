@@ -25,7 +25,7 @@ use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::bound_as::ServiceAccountId;
-use crate::directory_server::target::TargetAddress;
+use crate::directory_server::endpoint::TargetAddress;
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed

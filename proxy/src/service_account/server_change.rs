@@ -15,7 +15,7 @@ use super::login::ServiceAccountLogin;
 use super::refusal::Refusal;
 use super::server_set::{ServerSet, location};
 use crate::config::Loaded;
-use crate::directory_server::target::{Target, TargetAddress};
+use crate::directory_server::endpoint::{Target, TargetAddress};
 use crate::metrics::Metrics;
 
 /// A new configuration, compared with the active one.

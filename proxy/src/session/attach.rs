@@ -10,7 +10,7 @@ use super::link::AttachError;
 use super::sharing::Class;
 use super::{Next, Session};
 use crate::codec::frame::Peek;
-use crate::directory_server::target::session_slots::HeldByClients;
+use crate::directory_server::endpoint::session_slots::HeldByClients;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::refusal::{Closing, End, Unanswered};
 use crate::upstream::attachment::Attachment;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::codec::frame::Peek;
 use crate::codec::op;
 use crate::codec::search::Entry;
-use crate::directory_server::target::addresses::Address;
+use crate::directory_server::endpoint::addresses::Address;
 
 pub struct Findings {
     pub address: Arc<Address>,

@@ -6,7 +6,7 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::codec::frame::Peek;
 use crate::codec::{code, extended, oid, op, transaction};
-use crate::directory_server::target::route::Progress;
+use crate::directory_server::endpoint::route::Progress;
 use crate::gate::{Gate, PasswordChange};
 
 /// The maximum number of a session's writes that wait for a commit. Beyond it, an older password change is treated like

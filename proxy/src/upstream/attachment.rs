@@ -12,9 +12,9 @@ use super::shared::membership::Membership;
 use crate::codec::build;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::{PROBE_AFTER_IDLE, ServerState};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::route::Route;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::route::Route;
 use crate::net::stream::Liveness;
 
 /// The message ID of the proxy's own abandon requests, which get no answer.

@@ -15,8 +15,8 @@ use tokio::sync::oneshot;
 use super::unpooled_reads::InquiryError;
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::service_account::{ReadError, ServiceAccount};
 
 /// What was found out about a server's lockout policy and account state, or `None` if the server was not asked.

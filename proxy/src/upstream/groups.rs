@@ -18,8 +18,8 @@ use super::shared::queue::Serial;
 use crate::codec::bind::Bind;
 use crate::config::SharingMode;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::target::TargetState;
-use crate::directory_server::target::session_slots::{HeldByClients, SlotKind};
+use crate::directory_server::endpoint::TargetState;
+use crate::directory_server::endpoint::session_slots::{HeldByClients, SlotKind};
 
 pub struct Groups {
     resources: Rc<Resources>,

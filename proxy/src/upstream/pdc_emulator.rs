@@ -6,7 +6,7 @@ use bindproxy_core::account::{Directory, controller};
 use bindproxy_terminal::safe;
 
 use super::targets::Targets;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 
 /// Returns the problem and its remedy if `target` gets unknown passwords although the PDC emulator is another server.
 ///

@@ -8,8 +8,8 @@ use bindproxy_core::time::ProcessTick;
 use super::discover::endpoints::Endpoints;
 use super::discover::listing::UNLISTED_GRACE;
 use super::targets::{Removal, Targets};
-use crate::directory_server::target::route::{Route, Routes, Standing};
-use crate::directory_server::target::{Target, TargetAddress, TargetState};
+use crate::directory_server::endpoint::route::{Route, Routes, Standing};
+use crate::directory_server::endpoint::{Target, TargetAddress, TargetState};
 
 /// Updates, for each route (the connections to one address with the same settings), whether its clients may stay or
 /// must leave. Called every second.

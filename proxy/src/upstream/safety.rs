@@ -5,7 +5,7 @@ use bindproxy_core::time::ProcessTick;
 use bindproxy_status::Safety;
 
 use super::targets::Targets;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 
 /// The inputs, besides the servers, for assessing whether an old password can lock an account.
 #[derive(Clone, Copy, Debug)]

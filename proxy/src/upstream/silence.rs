@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use super::targets::Targets;
 use super::unpooled_reads;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::permits::Permits;
 
 /// A search that ends within this time causes no probe.
 const PROBE_AFTER: Duration = Duration::from_millis(500);

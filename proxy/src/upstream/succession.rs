@@ -9,8 +9,8 @@ use futures_util::future::join_all;
 
 use super::targets::Targets;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::route::{Route, Standing};
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::route::{Route, Standing};
 
 /// Passes what is known about the `previous` servers on to the new ones of `next` at the same addresses. Returns the
 /// servers that are really gone.

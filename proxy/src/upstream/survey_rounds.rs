@@ -16,7 +16,7 @@ use super::targets::Targets;
 use super::unpooled_reads::InquiryError;
 use super::{concurrent_surveys, pdc_emulator};
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 use crate::metrics::Metrics;
 use crate::service_account::{ReadError, own_expiry};
 

@@ -9,8 +9,8 @@ use thiserror::Error;
 
 use crate::codec::search::Search;
 use crate::directory_server::connection::connect::{ConnectError, Dialer};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::Permit;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::Permit;
 use crate::service_account::search::Found;
 use crate::service_account::{ReadError, ServiceAccount};
 

@@ -13,7 +13,7 @@ use super::sessions::TimeLimits;
 use crate::cluster::mesh::dial_plan::MAX_ADDRESSES;
 use crate::config::{self, AuditOperation, CertificateExpiry, Config, Loaded, Upstream};
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::mark::CheckMark;
+use crate::directory_server::endpoint::mark::CheckMark;
 use crate::metrics::Metrics;
 use crate::net::descriptors::{self, Demand};
 use crate::tls::ServerConfigs;

@@ -4,7 +4,7 @@
 use std::sync::OnceLock;
 
 use bindproxy::codec::build;
-use bindproxy::directory_server::target::mark::CheckMark;
+use bindproxy::directory_server::endpoint::mark::CheckMark;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::test_directory::{Served, TestDirectory};
 

@@ -8,7 +8,7 @@ use bindproxy::codec::search::Entry;
 use bindproxy::codec::{build, frame};
 use bindproxy::config;
 use bindproxy::directory_server::affinity::{NameHash, UpstreamHash};
-use bindproxy::directory_server::target::mark::CheckMark;
+use bindproxy::directory_server::endpoint::mark::CheckMark;
 use bindproxy_core::account::{AccountId, Directory, DirectoryTime, Kind, PasswordVersion, read};
 use bindproxy_core::cluster::coordinators::Coordinators;
 use bindproxy_core::cluster::message::{KeyId, KeyIds, NodeId};

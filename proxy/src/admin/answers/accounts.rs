@@ -10,8 +10,8 @@ use bindproxy_help_desk::finding::Account;
 
 use super::directory_lookup::{DirectoryLookup, LookupError};
 use super::name_search::NameSearch;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::service_account::search::Found;
 use crate::service_account::{ReadError, SearchLimit};
 

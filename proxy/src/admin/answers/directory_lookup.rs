@@ -11,8 +11,8 @@ use thiserror::Error;
 
 use crate::codec::search::{Entry, Search};
 use crate::directory_server::connection::connect::{ConnectError, Dialer};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::{Permit, Permits};
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::{Permit, Permits};
 use crate::log_throttle::LogThrottle;
 use crate::service_account::search::Found;
 use crate::service_account::{ReadError, SearchLimit, ServiceAccount};

@@ -8,7 +8,7 @@ use bindproxy_terminal::Escaped;
 
 use crate::admin::logins::Logins;
 use crate::clock::Clock;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 use crate::metrics::labels::DegradedReason;
 use crate::service_account::own_expiry;
 use crate::upstream::discover::endpoints::Endpoints;

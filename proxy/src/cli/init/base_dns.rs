@@ -9,8 +9,8 @@ use bindproxy_terminal::whole;
 use crate::cli::error::InitError;
 use crate::codec::search::Search;
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::service_account::ServiceAccount;
 use crate::upstream::unpooled_reads;
 

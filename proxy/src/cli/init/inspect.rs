@@ -21,7 +21,7 @@ use crate::cli::connectivity;
 use crate::cli::error::InitError;
 use crate::config::{self, DirectoryLogin, Loaded};
 use crate::directory_server::connection::connect::Dialer;
-use crate::directory_server::target::permits::Permits;
+use crate::directory_server::endpoint::permits::Permits;
 use crate::metrics::Metrics;
 use crate::service_account::{ReadError, ServiceAccount, is_patient};
 use crate::upstream::safety;

@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 
 use crate::cli::error::InitError;
 use crate::config::{HostPort, UpstreamTlsMode};
-use crate::directory_server::target::TargetAddress;
+use crate::directory_server::endpoint::TargetAddress;
 
 /// The maximum length that a BindProxy allows for the name of an upstream.
 const MAX_NAME_LENGTH: usize = 40;

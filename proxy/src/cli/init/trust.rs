@@ -16,7 +16,7 @@ use crate::cli::standalone;
 use crate::codec::search::Entry;
 use crate::config::{KeyExchange, TlsVersion, UpstreamTlsMode, server_name_of};
 use crate::directory_server::connection::connect::{ConnectError, Dialer};
-use crate::directory_server::target::{TargetAddress, TargetTls};
+use crate::directory_server::endpoint::{TargetAddress, TargetTls};
 use crate::tls::{self, Presented, Sha256Fingerprint, TlsFault, Trust};
 use crate::upstream::check::{self, CheckError};
 

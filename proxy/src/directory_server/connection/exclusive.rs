@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{ExchangeError, UpstreamConnection};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::route::{Route, Standing};
-use crate::directory_server::target::session_slots::SlotKind;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::route::{Route, Standing};
+use crate::directory_server::endpoint::session_slots::SlotKind;
 use crate::net::outbox::Outbox;
 use crate::net::stream::Transport;
 

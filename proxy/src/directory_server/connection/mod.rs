@@ -22,11 +22,11 @@ use tokio::io::AsyncWriteExt;
 
 use self::bound_as::{BoundAs, ServiceAccountId};
 use self::message_ids::MessageIds;
-use super::target::Target;
-use super::target::addresses::Address;
-use super::target::permits::Permit;
-use super::target::route::Route;
-use super::target::session_slots::SessionSlot;
+use super::endpoint::Target;
+use super::endpoint::addresses::Address;
+use super::endpoint::permits::Permit;
+use super::endpoint::route::Route;
+use super::endpoint::session_slots::SessionSlot;
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
@@ -113,7 +113,7 @@ pub struct UpstreamConnection {
     bound_as: BoundAs,
     has_carried_bind: bool,
     pub(crate) message_ids: MessageIds,
-    /// The value of [`super::target::loop_guard::LoopGuard::loops_found`] when the connection was opened.
+    /// The value of [`super::endpoint::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,
     pub(crate) server_state: ServerState,
     /// The name of the domain controller at the other end, once it was asked.

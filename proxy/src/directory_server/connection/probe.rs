@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::{ExchangeError, OWN_MESSAGE_ID, UpstreamConnection, message_ids};
 use crate::codec::frame::Peek;
 use crate::codec::{build, op};
-use crate::directory_server::target::after_refusal::Behavior;
-use crate::directory_server::target::distance::SafeIdleTime;
+use crate::directory_server::endpoint::after_refusal::Behavior;
+use crate::directory_server::endpoint::distance::SafeIdleTime;
 
 /// A connection that does not answer a probe within this time counts as dead.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use crate::directory_server::target::addresses::Address;
+use crate::directory_server::endpoint::addresses::Address;
 
 /// Each address gets a share of the time limit as a head start before the next one is tried. The limit is divided into
 /// at most this many shares, because with dozens of addresses each share would be too short for a distant server.

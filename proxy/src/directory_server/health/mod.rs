@@ -1,6 +1,6 @@
 //! The health of the directory servers, as a pure state machine: it takes observations and the time, and returns a
 //! state with its reason. It does no I/O and reads no clock. Checks, pools and sessions report to it through
-//! [`super::target::Target`], and ask it where to send a client.
+//! [`super::endpoint::Target`], and ask it where to send a client.
 //!
 //! A server is in one of three states:
 //! - *healthy*: it gets clients.

@@ -8,7 +8,7 @@ use super::{ReloadError, Reloader, unix_now};
 use crate::cluster::overview::fingerprints::{ClusterFiles, Fingerprints};
 use crate::cluster::start::key_ids;
 use crate::config::{Loaded, Material, read_bounded};
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 use crate::server::coordinate_service_account;
 use crate::service_account::ServerChange;
 use crate::upstream::check::checker;

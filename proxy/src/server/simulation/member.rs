@@ -14,7 +14,7 @@ use crate::clock::Clock;
 use crate::cluster::clock::ClusterClock;
 use crate::cluster::simulated::SimulatedNode;
 use crate::config::{ListenerTls, Loaded, WhenDown};
-use crate::directory_server::target::addresses::Address;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::metrics::Metrics;
 use crate::net::simulated::Pipe;
 use crate::net::stream::Transport;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bindproxy_core::store::{Outcome, Verdict};
 
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::upstream::shared::queue::Serial;
 
 pub(super) struct Answer {

@@ -5,7 +5,7 @@ use super::login::Login;
 use super::paging::Paging;
 use crate::codec::frame::Peek;
 use crate::codec::{extended, oid};
-use crate::directory_server::target::session_slots::HeldByClients;
+use crate::directory_server::endpoint::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
 use crate::session::sharing::{Class, is_harmless, is_listing};
 use crate::session::state::Operations;

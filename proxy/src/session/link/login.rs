@@ -5,7 +5,7 @@ use bindproxy_core::store::Verdict;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::bind_request::Authentication;
 use crate::codec::code;
-use crate::directory_server::target::session_slots::HeldByClients;
+use crate::directory_server::endpoint::session_slots::HeldByClients;
 
 /// The authentication choices of an NTLM login to Active Directory before the last one ([MS-ADTS] 5.1.1.1.3). Their
 /// success does not log the client in.

@@ -23,7 +23,7 @@ use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
 use self::paging::Paging;
-use crate::directory_server::target::TargetState;
+use crate::directory_server::endpoint::TargetState;
 use crate::upstream::attachment::Attachment;
 
 /// A client's identity at the directory, its upstream connection, and the state that ties it to that connection.

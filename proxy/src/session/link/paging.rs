@@ -7,7 +7,7 @@ use bindproxy_core::time::ProcessTick;
 
 use crate::codec::frame::Peek;
 use crate::codec::{code, paged, result};
-use crate::directory_server::target::route::Progress;
+use crate::directory_server::endpoint::route::Progress;
 
 /// Beyond this number of open searches, the oldest is forgotten. Active Directory remembers ten.
 const MAX_COOKIES: usize = 64;

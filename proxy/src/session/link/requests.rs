@@ -6,7 +6,7 @@ use bindproxy_core::time::ProcessTick;
 use super::UpstreamLink;
 use crate::codec::frame::Peek;
 use crate::codec::{edit, oid, op};
-use crate::directory_server::target::route::Progress;
+use crate::directory_server::endpoint::route::Progress;
 use crate::session::sharing::Class;
 use crate::upstream::attachment::Attachment;
 use crate::upstream::shared::membership::Membership;

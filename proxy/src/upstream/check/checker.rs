@@ -21,10 +21,10 @@ use crate::config::{HealthCheck, RequestPasswordPolicy, TellClientAddress};
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::connect::Dialer;
 use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::health::address::Observation;
 use crate::directory_server::health::view::{ServiceAccountView, View};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
 use crate::upstream::check::{self, CheckError};
 use crate::upstream::targets::Targets;
 

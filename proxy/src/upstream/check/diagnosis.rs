@@ -11,9 +11,9 @@ use crate::codec::frame::FrameError;
 use crate::directory_server::connection::ExchangeError;
 use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::connection::implicit_login::OwnIdentityError;
+use crate::directory_server::endpoint::{Target, TargetAddress};
 use crate::directory_server::health::outage::Failure;
 use crate::directory_server::health::server::Fault;
-use crate::directory_server::target::{Target, TargetAddress};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
 
@@ -203,9 +203,9 @@ mod tests {
     use super::*;
     use crate::config::UpstreamPolicy;
     use crate::directory_server::affinity::UpstreamHash;
-    use crate::directory_server::target::TargetState;
-    use crate::directory_server::target::answer_watch::AnswerWatch;
-    use crate::directory_server::target::own_identity::OwnIdentityProofs;
+    use crate::directory_server::endpoint::TargetState;
+    use crate::directory_server::endpoint::answer_watch::AnswerWatch;
+    use crate::directory_server::endpoint::own_identity::OwnIdentityProofs;
     use crate::metrics::Metrics;
 
     fn told(error: impl Into<CheckError>) -> Option<Fault> {

@@ -16,10 +16,10 @@ use super::diagnosis::diagnose;
 use super::{CheckError, read_root_on, send_unbind};
 use crate::directory_server::connection::connect::{ConnectError, Dialer, Handshake};
 use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::health::address::Observation;
 use crate::directory_server::health::outage::Failure;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
 use crate::upstream::targets::Targets;
 
 /// An unanswered TCP connect is started again after this time. The kernel doubles its own pauses, so it would notice

@@ -99,7 +99,7 @@ mod tests {
     use bindproxy_core::time::ProcessTick;
 
     use super::*;
-    use crate::directory_server::target::mark::CheckMark;
+    use crate::directory_server::endpoint::mark::CheckMark;
     use crate::metrics::Metrics;
     use crate::net::records::{Records, Service};
     use crate::upstream::check::diagnosis::silence;

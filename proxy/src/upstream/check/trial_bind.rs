@@ -17,10 +17,10 @@ use crate::codec::dn::Dn;
 use crate::codec::{code, result};
 use crate::directory_server::connection::connect::Dialer;
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::{Address, SuspiciousBind};
+use crate::directory_server::endpoint::permits::Permits;
 use crate::directory_server::health::view::{BaseAnswer, Bases, BindAnswer, View};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::{Address, SuspiciousBind};
-use crate::directory_server::target::permits::Permits;
 use crate::upstream::targets::Targets;
 
 pub(super) struct TrialBind {

@@ -8,7 +8,7 @@ use super::{Need, Pool, SLOT_RETURN_WAIT};
 use crate::codec::bind::Bind;
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 
 /// Why a bind goes to a server that looks empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

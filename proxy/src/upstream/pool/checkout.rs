@@ -11,10 +11,10 @@ use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::probe::PROBE_TIMEOUT;
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
-use crate::directory_server::target::permits::{Grant, Permit};
-use crate::directory_server::target::session_slots::SessionSlot;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
+use crate::directory_server::endpoint::permits::{Grant, Permit};
+use crate::directory_server::endpoint::session_slots::SessionSlot;
 use crate::upstream::check::{self, CheckError, ConnectOptions};
 
 /// How long a request waits for a free connection before an overdue bind loses its own.

@@ -16,7 +16,7 @@ use std::time::Duration;
 use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
 use crate::directory_server::connection::UpstreamConnection;
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 use crate::upstream::targets::Tier;
 
 /// With less time left than this, no further server is tried. The attempt would most likely time out, and that would

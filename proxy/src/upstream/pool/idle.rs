@@ -10,9 +10,9 @@ use super::{Need, Pool};
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::probe::PROBE_TIMEOUT;
 use crate::directory_server::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::permits::{Grant, Handover};
 use crate::directory_server::health::address::Observation;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::permits::{Grant, Handover};
 use crate::net::stream::Liveness;
 
 /// How long a connection is kept for the next login before it is closed, if its session has switched to shared

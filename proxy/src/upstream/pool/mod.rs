@@ -33,9 +33,9 @@ use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::connect::Dialer;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::endpoint::session_slots::{HeldByClients, SlotKind};
+use crate::directory_server::endpoint::{Target, TargetState};
 use crate::directory_server::health::outage::MAX_SERVER_PAUSE;
-use crate::directory_server::target::session_slots::{HeldByClients, SlotKind};
-use crate::directory_server::target::{Target, TargetState};
 use crate::metrics::Metrics;
 
 /// The purpose for which a session wants a connection.

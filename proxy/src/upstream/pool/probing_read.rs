@@ -15,7 +15,7 @@ use super::Pool;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::probe::PROBE_TIMEOUT;
 use crate::directory_server::connection::{ExchangeError, PROBE_AFTER_IDLE, UpstreamConnection};
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 use crate::service_account::{ReadError, ServiceAccount};
 
 /// The result of a read, unless its connection turned out to be dead.

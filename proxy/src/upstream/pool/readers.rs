@@ -12,7 +12,7 @@ use bindproxy_core::time::ProcessTick;
 use super::{Need, Pool};
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::target::{Target, idle_limit};
+use crate::directory_server::endpoint::{Target, idle_limit};
 use crate::service_account::ServiceAccount;
 
 /// A worker replaces each service account connection that an account read uses up, until it has this many idle ones at

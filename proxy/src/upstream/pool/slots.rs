@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::{Pool, SLOT_RETURN_WAIT, Waiting};
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::session_slots::{HeldByClients, SessionSlot, SlotKind};
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::session_slots::{HeldByClients, SessionSlot, SlotKind};
 
 /// How long a login waits for a slot (the permission to keep its connection) while other sessions are being asked to
 /// share their connections.

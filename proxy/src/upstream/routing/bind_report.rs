@@ -10,13 +10,13 @@ use super::redispatch::hash_of;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::{Address, SuspiciousBind};
 use crate::directory_server::health::address::Observation;
 use crate::directory_server::health::degradation::{Degradation, Diagnosis};
 use crate::directory_server::health::failed_logins::lacks_logon_server;
 use crate::directory_server::health::outage::Failure;
 use crate::directory_server::health::view::BindAnswer;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::{Address, SuspiciousBind};
 use crate::upstream::check::diagnosis::silence;
 
 /// A bind that the directory has answered.
@@ -59,7 +59,7 @@ impl Routing {
     }
 
     /// Notes that a bind has waited for another `limit` without an answer. `answers_before` is the server's
-    /// [`answer_count`](crate::directory_server::target::TargetState::answer_count) at the start of that time.
+    /// [`answer_count`](crate::directory_server::endpoint::TargetState::answer_count) at the start of that time.
     #[cold]
     pub fn report_overdue_bind(&self, own: &ExclusiveConnection, bind: &Bind, limit: Duration, answers_before: u64) {
         let (target, address) = (own.target(), own.address());

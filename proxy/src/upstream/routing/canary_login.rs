@@ -9,9 +9,9 @@ use super::redispatch::hash_of;
 use crate::codec::bind::{Bind, Method};
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::endpoint::Target;
 use crate::directory_server::health::address::{AddressHealth, Observation};
 use crate::directory_server::health::canary_login::CanaryLogins;
-use crate::directory_server::target::Target;
 
 impl Routing {
     /// Notes that a standby has refused a write.

@@ -21,12 +21,12 @@ use crate::clock::Clock;
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::route::Route;
 use crate::directory_server::health::address::Observation;
 use crate::directory_server::health::advice::Advice;
 use crate::directory_server::health::outage::Failure;
 use crate::directory_server::health::view::is_server_fault;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::route::Route;
 
 /// The servers of the active configuration, as one worker sees them.
 pub struct Routing {

@@ -10,9 +10,9 @@ use zeroize::Zeroizing;
 
 use super::Routing;
 use crate::codec::bind::Bind;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::health::failed_logins::LoginHash;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
 
 impl Routing {
     /// Returns true if so many logins fail at some server that the proxy tracks whether the same logins succeed at the

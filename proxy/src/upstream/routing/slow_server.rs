@@ -8,10 +8,10 @@ use super::Routing;
 use super::redispatch::{hash_of, is_alternative};
 use crate::codec::bind::Bind;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::route::Route;
 use crate::directory_server::health::advice::Advice;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::route::Route;
 
 /// The server of a connection. Unlike the connection, it can be examined while an exchange is in progress.
 pub struct Destination {

@@ -19,9 +19,9 @@ use super::queue::{ChannelQueue, Interruption};
 use crate::config::SharingMode;
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::route::Route;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::route::Route;
 
 #[must_use]
 pub struct Channel {

@@ -16,10 +16,10 @@ use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::codec::multiplex::{Multiplexer, Piece, Receiver};
 use crate::codec::{build, frame, op, paged};
 use crate::directory_server::connection::{PROBE_AFTER_IDLE, ServerState, UpstreamConnection};
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::route::{Progress, Route};
-use crate::directory_server::target::session_slots::SessionSlot;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::route::{Progress, Route};
+use crate::directory_server::endpoint::session_slots::SessionSlot;
 use crate::metrics::labels::PoolState;
 use crate::net::outbox::Outbox;
 

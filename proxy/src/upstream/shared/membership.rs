@@ -12,8 +12,8 @@ use bindproxy_core::time::ProcessTick;
 use super::group::{Group, Kind};
 use super::queue::Serial;
 use crate::config::SharingMode;
-use crate::directory_server::target::candidates::Candidate;
-use crate::directory_server::target::{Target, TargetState};
+use crate::directory_server::endpoint::candidates::Candidate;
+use crate::directory_server::endpoint::{Target, TargetState};
 
 /// If sessions are to share connections even without a shortage, idle sessions check at this interval whether it is
 /// time to give up their own connection.

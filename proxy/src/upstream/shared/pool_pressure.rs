@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::group::Resources;
 use crate::config::SharingMode;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::candidates::Demand;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::candidates::Demand;
 
 /// The interval between rounds of asking sessions to share connections. The first sessions of an identity that start
 /// sharing free no connection, because theirs become the shared ones. So ending a shortage takes several rounds.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use crate::codec::multiplex::{Piece, WHOLE_ANSWER_BYTES};
-use crate::directory_server::target::Target;
+use crate::directory_server::endpoint::Target;
 
 /// Room for an entry and its result.
 const INITIAL_BUFFER_BYTES: usize = 1024;

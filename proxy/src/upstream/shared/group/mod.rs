@@ -20,10 +20,10 @@ use super::connection::{PagingPlace, Role, SharedConnection, YIELD_AFTER_BYTES};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
 use crate::directory_server::connection::UpstreamConnection;
+use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
+use crate::directory_server::endpoint::session_slots::SessionSlot;
 use crate::directory_server::health::advice::Advice;
-use crate::directory_server::target::Target;
-use crate::directory_server::target::addresses::Address;
-use crate::directory_server::target::session_slots::SessionSlot;
 use crate::upstream::pool::Pool;
 use crate::upstream::targets::Targets;
 

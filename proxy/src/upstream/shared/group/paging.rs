@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::Group;
-use crate::directory_server::target::route::{Progress, Standing};
+use crate::directory_server::endpoint::route::{Progress, Standing};
 use crate::upstream::shared::connection::{PagingPlace, Role, SharedConnection};
 use crate::upstream::shared::queue::ChannelQueue;
 
