@@ -17,6 +17,7 @@
 pub mod account;
 pub mod cluster;
 pub mod decision;
+pub mod failover;
 pub mod search_cache;
 pub mod stats;
 pub mod store;

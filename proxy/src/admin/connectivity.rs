@@ -94,18 +94,18 @@ pub async fn check_connectivity(
     CheckReport { findings }
 }
 
-/// Returns a warning for each server address that the health checks have found degraded, or where a suffix that clients
-/// do not use yet fails the check.
+/// Returns a warning for each server address that the health checks have found degraded, or that differs from the
+/// others in a way that costs it no clients.
 pub fn degraded_servers(targets: &Targets) -> Vec<CheckFinding> {
     const SKIPPED: &str = "the proxy skips it while another server is healthy";
     let mut findings = Vec::new();
     for target in targets.iter() {
         let listed = target.state.addresses.listed();
         for address in &listed {
-            let health = address.health();
-            let message = match (health.diagnosis(), health.failing_suffix()) {
+            let plan = address.plan();
+            let message = match (&plan.diagnosis, &plan.remark) {
                 (Some(diagnosis), _) => format!("{SKIPPED}, because {diagnosis}"),
-                (None, Some(suffix)) => format!("if clients use the suffix, {SKIPPED}, because {suffix}"),
+                (None, Some(remark)) => format!("the proxy uses it, although {remark}"),
                 (None, None) => continue,
             };
             let place = address.socket.filter(|_| listed.len() > 1).map(|socket| format!(" at {socket}"));

@@ -9,13 +9,13 @@ pub struct Reachability {
     state: RwLock<State>,
     /// Unlike a `watch` channel, this wakes its waiters in a fixed order, so that a simulation replays exactly.
     changed: Notify,
-    probe_request: Notify,
+    check_request: Notify,
 }
 
 #[derive(Default)]
 struct State {
     is_cut_off: bool,
-    /// Counts the probes that have reached a server.
+    /// Counts the checks that have reached a server.
     successes: u64,
     /// The number of listeners with `whenDown: Refuse`, and how many of them have a port that must still close.
     ports: usize,
@@ -46,16 +46,16 @@ impl Reachability {
     }
 
     /// Registers a Unix socket. It never closes, but its waiting clients are disconnected once the proxy is cut off, so
-    /// the servers must be probed for it too.
+    /// the servers must be checked for it too.
     pub fn add_unix_socket(&self) {
         self.modify(|state| state.ports += 1);
     }
 
-    /// Asks for a probe of the directory servers, and waits until a probe has reached one or the listeners have closed
+    /// Asks for a check of the directory servers, and waits until a check has reached one or the listeners have closed
     /// their ports.
     pub async fn confirm(&self) {
         let before = self.state.read().successes;
-        self.probe_request.notify_one();
+        self.check_request.notify_one();
         self.until(|state| state.ports == 0 || state.successes > before || state.are_ports_closed()).await;
     }
 
@@ -78,12 +78,8 @@ impl Reachability {
         self.changed.notify_waiters();
     }
 
-    pub(crate) fn has_ports(&self) -> bool {
-        self.state.read().ports > 0
-    }
-
-    pub(crate) async fn until_probe_is_requested(&self) {
-        self.probe_request.notified().await;
+    pub(crate) async fn until_check_is_requested(&self) {
+        self.check_request.notified().await;
     }
 
     pub(crate) fn note_success(&self) {

@@ -26,8 +26,6 @@ causes! {
         "no directory server can be reached; `bindproxy status` shows why";
     ConnectionLost: UNAVAILABLE, "the connection to the directory was lost",
         "its connection to the directory was lost; see the directory's log";
-    MayLackEntry: UNAVAILABLE, "the directory server may lack your account; try again",
-        "it was rejected by a server that may be empty or incomplete; run `bindproxy status` to see what that server lacks";
     TimedOut: UNAVAILABLE, "the directory did not answer in time",
         "the directory did not answer in time; see the directory's log, or raise upstreamPolicy.requestTimeoutSeconds";
     AllInUse: BUSY, "all connections to the directory are in use",

@@ -9,11 +9,11 @@ use crate::config::HealthCheck;
 use crate::directory_server::affinity::UpstreamHash;
 use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::endpoint::{TargetAddress, TargetTls};
-use crate::directory_server::health::availability::{Availability, ProbeResult, Transition};
 use crate::metrics::{ConnectFailure, RelayResult, RelayTargetMetrics};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
 use crate::upstream::select::Candidate;
+use bindproxy_core::failover::availability::{Availability, ProbeResult, Transition};
 
 pub(super) struct Target {
     pub(super) name: Arc<str>,

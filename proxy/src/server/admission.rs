@@ -30,7 +30,7 @@ pub(super) async fn run(status: Arc<Status>, settings: Arc<ArcSwap<Settings>>, a
             // Without health checks, a member that gets no clients might never reach a server.
             let has_checks = targets.policy.health_check.enabled;
             let others = if has_checks { api.reach_of_others().await } else { Vec::new() };
-            if targets.iter().all(|target| target.state.has_recent_failure() || !target.state.is_healthy()) {
+            if targets.iter().all(|target| target.plan().has_failed || !target.plan().is_working()) {
                 let since = *failing_since.get_or_insert(clock.now());
                 if others.contains(&Some(Reach::Now))
                     && api.may_others_have_checked_within(clock.now().since(since)).await
@@ -45,13 +45,10 @@ pub(super) async fn run(status: Arc<Status>, settings: Arc<ArcSwap<Settings>>, a
 }
 
 fn reaches_server(targets: &Targets) -> bool {
-    targets.iter().any(|target| {
-        let has_served = target.state.health().has_served();
-        has_served && target.verdict().0.is_up()
-    })
+    targets.iter().any(|target| target.plan().has_served && target.verdict().0.is_up())
 }
 
 fn last_check(targets: &Targets) -> Option<ProcessTick> {
     let addresses = targets.iter().flat_map(|target| target.state.addresses.listed());
-    addresses.filter(|address| address.is_healthy()).filter_map(|address| address.health().last_checked()).max()
+    addresses.map(|address| address.plan()).filter(|plan| plan.is_healthy()).filter_map(|plan| plan.last_checked).max()
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::account::policy_discovery;
+use bindproxy_core::failover::Reach;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
@@ -19,7 +20,6 @@ use crate::config::{Loaded, Upstream};
 use crate::directory_server::connection::connect::Dialer;
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::suffixes::different_directories;
-use crate::directory_server::health::view::{ServiceAccountView, View};
 use crate::gate::ServiceAccountCoordinator;
 use crate::metrics::Metrics;
 use crate::service_account::{ServerChange, ServiceAccount, Trial};
@@ -28,6 +28,7 @@ use crate::upstream::discover::endpoints::Endpoints;
 use crate::upstream::discover::lookup;
 use crate::upstream::targets::Targets;
 use crate::worker::Shared;
+use bindproxy_core::failover::view::View;
 
 /// DNS may list dozens of servers, which all fail for the same reason.
 const MAX_QUOTED_FAULTS: usize = 3;
@@ -88,7 +89,7 @@ pub(super) async fn ask(loaded: &Loaded, active: Servers, present: &Targets, tri
         if let Some(service_account) = &service_account {
             service_account.coordinate(Arc::new(ServiceAccountCoordinator(shared.gate.clone())));
         }
-        let Some(fault) = question.fault_after_login(target, view, service_account.as_ref()).await else {
+        let Some(fault) = question.fault_after_login(target, view, service_account.as_deref()).await else {
             return Ok(());
         };
         faults.push(format!("{}: {fault}", target.name));
@@ -196,12 +197,7 @@ impl Question<'_> {
                 .map(|(_, view)| view);
         }
         match view {
-            Some(view)
-                if view.shown_bases().next().is_some()
-                    && matches!(view.service_account, ServiceAccountView::LoggedIn(_)) =>
-            {
-                self.difference(&view)
-            }
+            Some(view) if view.shows_base() && view.as_service_account().is_some() => self.difference(&view),
             // A login alone proves nothing, because the root DN can log in at an empty server.
             view => view.and_then(|view| self.difference(&view)).or_else(|| self.difference(anonymous)),
         }
@@ -210,10 +206,11 @@ impl Question<'_> {
     /// If the server is already in use, returns what its regular health check sees as the service account.
     fn standby_view(&self, target: &Target) -> Option<View> {
         let standby = self.present.iter().find(|it| it.endpoint == target.endpoint)?;
-        let mut views = standby.state.addresses.listed().into_iter().filter_map(|it| it.health().view().cloned());
-        views.find(|view| {
-            matches!(view.service_account, ServiceAccountView::LoggedIn(_)) && self.difference(view).is_none()
-        })
+        let plans = standby.state.addresses.listed().into_iter().map(|address| address.plan());
+        let mut views = plans.filter(|plan| plan.reach == Reach::Answering).filter_map(|plan| plan.entries.clone());
+        views
+            .find(|view| view.as_service_account().is_some() && self.difference(view).is_none())
+            .map(Arc::unwrap_or_clone)
     }
 
     /// Returns why a new server with these health check results cannot authenticate the users of the working servers.
@@ -221,8 +218,8 @@ impl Question<'_> {
     /// during an outage.
     fn difference(&self, view: &View) -> Option<String> {
         let addresses = self.working.iter().flat_map(|server| server.state.addresses.listed());
-        let views: Vec<View> = addresses.filter_map(|address| address.health().answered_view().cloned()).collect();
-        let views: Vec<&View> = views.iter().collect();
+        let views: Vec<_> = addresses.filter_map(|address| address.plan().entries.clone()).collect();
+        let views: Vec<&View> = views.iter().map(Arc::as_ref).collect();
         view.obstacle_to_replacing(&views).filter(|_| !views.is_empty()).map(|diagnosis| diagnosis.to_string())
     }
 

@@ -10,7 +10,7 @@ use super::discovery;
 use super::reload::Reloader;
 use crate::metrics::Removal;
 use crate::upstream::check::checker;
-use crate::upstream::{outage_watch, removed_servers, survey_rounds};
+use crate::upstream::{removed_servers, survey_rounds};
 use crate::worker::settings::Settings;
 use crate::worker::{Order, Shared};
 
@@ -18,12 +18,11 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts the tasks on the current event loop.
 pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, reloader: &Arc<Reloader>) {
-    let current = settings.clone();
-    tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone()));
+    settings.load().targets.activate(&shared.dialer.planner);
     let current = settings.clone();
     let sweeping = shared.clone();
     let sweep = move || sweeping.order_all(&Order::Sweep);
-    tokio::spawn(outage_watch::run(move || current.load().targets.clone(), shared.dialer.clone(), sweep));
+    tokio::spawn(checker::run(move || current.load().targets.clone(), shared.dialer.clone(), sweep));
     let current = settings.clone();
     let targets = move || current.load().targets.clone();
     let gate = shared.gate.clone();
@@ -43,7 +42,7 @@ pub(super) fn start(shared: &Arc<Shared>, settings: &Arc<ArcSwap<Settings>>, rel
     });
     tokio::spawn(reloader.clone().watch());
     tokio::spawn(discovery::run(settings.clone(), reloader.clone(), shared.dialer.clone()));
-    tokio::spawn(withdraw_failures(shared.clone(), settings.clone()));
+    tokio::spawn(withdraw_failures(shared.clone()));
     tokio::spawn(follow_removed_servers(shared.clone(), settings.clone()));
 }
 
@@ -57,7 +56,7 @@ async fn follow_removed_servers(shared: Arc<Shared>, settings: Arc<ArcSwap<Setti
 /// Removes cached failures whose passwords may be correct after all. An empty replica rejects Alice's correct password,
 /// and the cache would keep rejecting it after the replica has its data. The same applies to a server whose password
 /// backend is down. And a password change whose answer was lost may have set a password that had failed before.
-async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>) {
+async fn withdraw_failures(shared: Arc<Shared>) {
     let gate = &shared.gate;
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
@@ -65,16 +64,9 @@ async fn withdraw_failures(shared: Arc<Shared>, settings: Arc<ArcSwap<Settings>>
         let suspects = gate.cache().withdraw_suspects(gate.time().now());
         shared.metrics.cache().removed(Removal::UpstreamSuspect, suspects.failures as u64);
         gate.publish(suspects.effects);
-        let targets = settings.load().targets.clone();
-        let is_any_healthy = targets.has_healthy_server();
-        for target in targets.with_unlisted() {
-            let is_suspect = gate.cache().suspects(&target.name);
-            for address in target.state.addresses.all() {
-                if let Some(failures) = target.sweep(&address, is_suspect, is_any_healthy, shared.clock.now()) {
-                    gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
-                    shared.searches.flush_all();
-                }
-            }
+        for (server, failures) in shared.dialer.planner.sweep(|server| gate.cache().suspects(server)) {
+            gate.publish(gate.cache().withdraw_failures(&server, failures, gate.time().now()));
+            shared.searches.flush_all();
         }
     }
 }

@@ -10,27 +10,18 @@
 //! failure count.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
+use super::lease_pacing::LeasePacing;
 use super::refusal::Refusal;
+use super::server_key::ServerKey;
 use super::server_set::ServerSet;
 
-/// Separates the name of a server from one of its addresses. No name contains this character.
-pub(super) const ADDRESS_SEPARATOR: char = ' ';
 /// The time after which a login is retried following a rejection that no directory counts. An administrator, or
 /// replication, may remove its cause at any moment.
 const UNCOUNTED_RETRY_DELAY: Duration = Duration::from_secs(5);
-/// Service account logins are normally sent one at a time in the cluster, by the holder of the *lease*. If a login
-/// waits longer than this for the lease, that is too slow for the load. This is half the time that a bind waits for an
-/// optional account read.
-pub(super) const MAX_LEASE_WAIT: Duration = Duration::from_millis(250);
-/// Service account logins are sent concurrently, instead of one at a time, only if within this time the server has
-/// accepted the password and a login has waited too long for its turn. Each concurrent login costs a failed bind if the
-/// password has just been changed.
-const LEASE_BYPASS_WINDOW: Duration = Duration::from_secs(1);
 /// The time after which a server that may have been empty gets another attempt, see [`Attempts::may_lack_account`].
 const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The maximum number of addresses recorded as having accepted the password. The limit is needed because pods change
@@ -69,7 +60,7 @@ enum Answer {
 
 /// An [`Answer::MayHaveCounted`], with the name that its server had then.
 struct Rejection {
-    server: Arc<str>,
+    server: ServerKey,
     refusal: Refusal,
     groups: [bool; 2],
     at: ProcessTick,
@@ -78,26 +69,16 @@ struct Rejection {
 /// What the servers have answered to one password of the service account.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
-    last: HashMap<Arc<str>, (Answer, ProcessTick)>,
+    last: HashMap<ServerKey, (Answer, ProcessTick)>,
     /// The configured location of each server that has rejected the password. Unlike the name, it survives a reload.
-    locations: HashMap<Arc<str>, String>,
-    /// For each server group, when a service account login last waited too long for another member's login to finish.
-    long_wait_at: [Option<ProcessTick>; 2],
-    /// For each server group, when this member last found that sending service account logins one at a time is too
-    /// slow.
-    slow_lease_at: [Option<ProcessTick>; 2],
-    /// For each server group, when the logins that were sent concurrently would have ended, had they been sent one at a
-    /// time.
-    simulated_queue_end: [ProcessTick; 2],
-    /// The duration of the fastest login at each server. With any other measure, one pause of a server would make a
-    /// short queue look long.
-    fastest_logins: HashMap<Arc<str>, Duration>,
+    locations: HashMap<ServerKey, String>,
+    pub(super) pacing: LeasePacing,
     /// True once any server has accepted the password.
     is_known_good: bool,
-    /// True once a response has had the password policy control, which a server sends only if it has the account.
-    has_seen_policy_control: bool,
+    /// The addresses that have sent the password policy control, which a server does only if it has the account.
+    sends_policy_control: HashSet<String>,
     /// The servers that have ever accepted the password.
-    accepted_by: HashSet<Arc<str>>,
+    accepted_by: HashSet<ServerKey>,
     /// The time after which the directory no longer counts a failure and has ended any lockout. `None`: never, or not
     /// known.
     forgotten_after: Option<Duration>,
@@ -125,7 +106,7 @@ impl Attempts {
     /// Remembers the rejections of the same password at the `replaced` servers.
     pub(super) fn follow_move(&mut self, replaced: &Self, places: &HashSet<String>) {
         let recent = replaced.last.iter().filter_map(|(server, (answer, _))| match answer {
-            Answer::MayHaveCounted(refusal, _) => Some((address_of(server).to_owned(), *refusal)),
+            Answer::MayHaveCounted(refusal, _) => Some((server.address.clone(), *refusal)),
             Answer::Accepted | Answer::Uncounted(_) | Answer::Ended(_) => None,
         });
         let all = recent.chain(replaced.rejected_before_move.clone());
@@ -143,35 +124,38 @@ impl Attempts {
     }
 
     pub(super) fn is_accepted_at(&self, name: &str) -> bool {
-        self.accepted_by.iter().any(|server| server.split(ADDRESS_SEPARATOR).next() == Some(name))
+        self.accepted_by.iter().any(|server| *server.name == *name)
     }
 
     pub(super) fn is_rejected(&self) -> bool {
         self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
     }
 
-    pub(super) fn note_policy_control(&mut self) {
-        self.has_seen_policy_control = true;
+    pub(super) fn note_policy_control(&mut self, server: &ServerKey) {
+        if self.sends_policy_control.len() < MAX_ADDRESSES {
+            self.sends_policy_control.insert(server.address.clone());
+        }
     }
 
-    pub(super) fn has_seen_policy_control(&self) -> bool {
-        self.has_seen_policy_control
+    /// Returns true if `server`, or else any server, has sent the password policy control.
+    pub(super) fn has_seen_policy_control(&self, server: Option<&ServerKey>) -> bool {
+        server.map_or(!self.sends_policy_control.is_empty(), |it| self.sends_policy_control.contains(&it.address))
     }
 
-    pub(super) fn locate(&mut self, server: &Arc<str>, location: &str) {
-        self.locations.insert(Arc::clone(server), location.to_owned());
+    pub(super) fn locate(&mut self, server: &ServerKey, location: &str) {
+        self.locations.insert(server.clone(), location.to_owned());
     }
 
     /// Returns the rejections that may count toward a lockout, from the servers whose configured location or address is
     /// among `places`.
-    pub(super) fn rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
+    pub(super) fn rejections_at(&self, places: &HashSet<String>) -> Vec<(ServerKey, Refusal)> {
         let mut rejections = Vec::new();
         for (server, (answer, _)) in &self.last {
-            let has_address = server.split_once(ADDRESS_SEPARATOR).is_some_and(|(_, address)| places.contains(address));
+            let has_address = places.contains(&server.address);
             if let Answer::MayHaveCounted(refusal, _) = answer
                 && (has_address || self.locations.get(server).is_some_and(|location| places.contains(location)))
             {
-                rejections.push((Arc::clone(server), *refusal));
+                rejections.push((server.clone(), *refusal));
             }
         }
         rejections
@@ -180,15 +164,15 @@ impl Attempts {
     /// Returns true if servers have accepted the password, but none of them is among `places`.
     fn is_accepted_only_outside(&self, places: &HashSet<String>) -> bool {
         let mut accepting = self.last.iter().filter(|(_, (answer, _))| matches!(answer, Answer::Accepted)).peekable();
-        accepting.peek().is_some() && accepting.all(|(server, _)| !places.contains(address_of(server)))
+        accepting.peek().is_some() && accepting.all(|(server, _)| !places.contains(&server.address))
     }
 
     /// Like [`Self::rejections_at`], but omits the rejections that would no longer apply if `places` became the
     /// configured servers.
-    pub(super) fn lasting_rejections_at(&self, places: &HashSet<String>) -> Vec<(Arc<str>, Refusal)> {
+    pub(super) fn lasting_rejections_at(&self, places: &HashSet<String>) -> Vec<(ServerKey, Refusal)> {
         let mut rejections = self.rejections_at(places);
         if self.is_accepted_only_outside(places) {
-            rejections.retain(|(server, _)| self.not_behind.contains(address_of(server)));
+            rejections.retain(|(server, _)| self.not_behind.contains(&server.address));
         }
         rejections
     }
@@ -202,9 +186,8 @@ impl Attempts {
         let mut used = [false; 2];
         for (server, (answer, _)) in &mut self.last {
             let Answer::MayHaveCounted(refusal, groups) = *answer else { continue };
-            let is_promoted =
-                is_demoted && preferred.contains(address_of(server)) && !groups[Group::Preferred as usize];
-            if (is_removed || is_promoted) && self.not_behind.insert(address_of(server).to_owned()) {
+            let is_promoted = is_demoted && preferred.contains(&server.address) && !groups[Group::Preferred as usize];
+            if (is_removed || is_promoted) && self.not_behind.insert(server.address.clone()) {
                 *answer = Answer::Ended(refusal);
                 used = [0, 1].map(|group| used[group] || groups[group]);
             }
@@ -214,23 +197,21 @@ impl Attempts {
         }
     }
 
-    pub(super) fn permission(&mut self, server: &str, group: Group, now: ProcessTick) -> LoginPermission {
+    pub(super) fn permission(&mut self, server: &ServerKey, group: Group, now: ProcessTick) -> LoginPermission {
         self.end_forgotten(Group::Preferred, now);
         self.end_forgotten(Group::Others, now);
         let of_group = self.last.values().find_map(|(answer, _)| answer.counted_in(group));
         if let Some(refusal) = of_group.or_else(|| self.rejection_by(server).map(|rejection| rejection.refusal)) {
             return LoginPermission::Refused(refusal);
         }
-        if let Some(refusal) = self.rejected_before_move.get(address_of(server))
+        if let Some(refusal) = self.rejected_before_move.get(&server.address)
             && !self.is_known_good
             && self.is_rejected()
         {
             return LoginPermission::Refused(*refusal);
         }
-        let is_recent = |at| now.since(at) < LEASE_BYPASS_WINDOW;
-        let is_lease_slow = self.slow_lease_at[group as usize].is_some_and(is_recent);
         match self.last.get(server) {
-            Some(&(Answer::Accepted, at)) if is_recent(at) && is_lease_slow => LoginPermission::WithoutLease,
+            Some(&(Answer::Accepted, at)) if self.pacing.may_bypass(group, at, now) => LoginPermission::WithoutLease,
             Some(&(Answer::Uncounted(refusal), at)) if now.since(at) < UNCOUNTED_RETRY_DELAY => {
                 LoginPermission::Refused(refusal)
             }
@@ -240,54 +221,13 @@ impl Attempts {
 
     /// Returns the rejection from the server with this address. An edit of the server list can rename a server or
     /// change whether it is the preferred one. Neither is a reason to retry the password there.
-    fn rejection_by(&self, server: &str) -> Option<Rejection> {
+    fn rejection_by(&self, server: &ServerKey) -> Option<Rejection> {
         self.last.iter().find_map(|(other, &(answer, at))| match answer {
-            Answer::MayHaveCounted(refusal, groups) if address_of(other) == address_of(server) => {
-                Some(Rejection { server: Arc::clone(other), refusal, groups, at })
+            Answer::MayHaveCounted(refusal, groups) if other.address == server.address => {
+                Some(Rejection { server: other.clone(), refusal, groups, at })
             }
             Answer::MayHaveCounted(..) | Answer::Accepted | Answer::Uncounted(_) | Answer::Ended(_) => None,
         })
-    }
-
-    /// Notes that a login has waited too long for another member's login. That allows concurrent logins only once a
-    /// later login has succeeded, because the other member's login may just have been rejected, and every waiting login
-    /// would then fail too.
-    pub(super) fn note_long_wait(&mut self, group: Group, now: ProcessTick) {
-        self.long_wait_at[group as usize] = Some(now);
-    }
-
-    pub(super) fn note_slow_lease(&mut self, group: Group, now: ProcessTick) {
-        self.slow_lease_at[group as usize] = Some(now);
-    }
-
-    /// Records a successful login while logins are sent one at a time, with the number of logins that wait for their
-    /// turn. If the last of them is certain to wait too long, concurrent logins are allowed at once, before any client
-    /// has had to wait.
-    pub(super) fn note_queue(
-        &mut self,
-        server: &Arc<str>,
-        group: Group,
-        taken: Duration,
-        waiting: u32,
-        now: ProcessTick,
-    ) {
-        let fastest = self.fastest_logins.entry(Arc::clone(server)).or_insert(taken);
-        *fastest = taken.min(*fastest);
-        let has_waited_long = self.long_wait_at[group as usize].is_some_and(|at| now.since(at) < LEASE_BYPASS_WINDOW);
-        if has_waited_long || fastest.saturating_mul(waiting) >= MAX_LEASE_WAIT {
-            self.note_slow_lease(group, now);
-        }
-    }
-
-    /// Notes a login that was sent without waiting for its turn, and works out how long it would have waited.
-    /// Otherwise, under lasting load, logins would go back to one at a time each second, and some client would have to
-    /// wait to show that this is still too slow.
-    pub(super) fn note_bypass(&mut self, group: Group, taken: Duration, now: ProcessTick) {
-        let end = self.simulated_queue_end[group as usize];
-        if now.until(end) >= MAX_LEASE_WAIT {
-            return self.note_slow_lease(group, now);
-        }
-        self.simulated_queue_end[group as usize] = end.max(now).after(taken);
     }
 
     /// Allows another attempt once the directory no longer counts the failure. This applies only to a password that
@@ -323,7 +263,7 @@ impl Attempts {
     ///
     /// The server may have been an empty replica, and may be filled by now. So it gets another attempt when another
     /// server still accepts the password a minute later.
-    pub(super) fn may_lack_account(&mut self, server: &str) -> bool {
+    pub(super) fn may_lack_account(&mut self, server: &ServerKey) -> bool {
         let Some(Rejection { server, refusal, groups, at }) = self.rejection_by(server) else { return false };
         let is_right = |(answer, then): &(Answer, ProcessTick)| {
             matches!(answer, Answer::Accepted) && then.since(at) >= EMPTY_SERVER_RETRY_DELAY
@@ -348,7 +288,7 @@ impl Attempts {
     /// The members apply a change of the servers at different times, so an attempt at a new server must differ from
     /// those at the old ones. Otherwise its failure would stop the account reads of the members that still use the old
     /// servers, and they would try the password again after their own reload.
-    pub(super) fn suffix(&self, server: &str, group: Group) -> Vec<u8> {
+    pub(super) fn suffix(&self, server: &ServerKey, group: Group) -> Vec<u8> {
         let new_servers = self.new_servers.filter(|_| !self.accepted_by.contains(server));
         // Identify the attempt by the server sets, so that a change of servers allows one new attempt. A cache flush
         // would allow one for each member that applies the change. Because both server sets are included, a change of
@@ -362,15 +302,15 @@ impl Attempts {
     }
 
     /// Records a successful login, and returns the earlier rejection that it clears.
-    pub(super) fn accepted(&mut self, server: &Arc<str>, now: ProcessTick) -> Option<Refusal> {
+    pub(super) fn accepted(&mut self, server: &ServerKey, now: ProcessTick) -> Option<Refusal> {
         // This success comes from a login that was sent before the server's rejection, so it does not clear that
         // rejection.
         if let Some((Answer::MayHaveCounted(..), _)) = self.last.get(server) {
             return None;
         }
         self.is_known_good = true;
-        if self.accepted_by.insert(Arc::clone(server)) && self.not_behind.len() < MAX_ADDRESSES {
-            self.not_behind.insert(address_of(server).to_owned());
+        if self.accepted_by.insert(server.clone()) && self.not_behind.len() < MAX_ADDRESSES {
+            self.not_behind.insert(server.address.clone());
         }
         self.note(server, Answer::Accepted, now)
     }
@@ -379,7 +319,7 @@ impl Attempts {
     /// it.
     pub(super) fn refused(
         &mut self,
-        server: &Arc<str>,
+        server: &ServerKey,
         refusal: Refusal,
         counted_in: Option<Group>,
         now: ProcessTick,
@@ -400,25 +340,21 @@ impl Attempts {
     /// Forgets the servers that are no longer in use, unless a failed login there may still count toward a lockout at
     /// the other servers.
     pub(super) fn retain_servers(&mut self, is_kept: impl Fn(&str) -> bool) {
-        let is_kept = |server: &str| server.split(ADDRESS_SEPARATOR).next().is_some_and(&is_kept);
-        self.fastest_logins.retain(|server, _| is_kept(server));
+        let is_kept = |server: &ServerKey| is_kept(&server.name);
+        self.pacing.retain_servers(is_kept);
         self.accepted_by.retain(|server| is_kept(server));
         self.last.retain(|server, (answer, _)| is_kept(server) || matches!(answer, Answer::MayHaveCounted(..)));
         self.locations.retain(|server, _| self.last.contains_key(server));
     }
 
-    fn note(&mut self, server: &Arc<str>, answer: Answer, now: ProcessTick) -> Option<Refusal> {
-        match self.last.insert(Arc::clone(server), (answer, now))? {
+    fn note(&mut self, server: &ServerKey, answer: Answer, now: ProcessTick) -> Option<Refusal> {
+        match self.last.insert(server.clone(), (answer, now))? {
             (Answer::Accepted, _) => None,
             (Answer::Uncounted(refusal) | Answer::MayHaveCounted(refusal, _) | Answer::Ended(refusal), _) => {
                 Some(refusal)
             }
         }
     }
-}
-
-fn address_of(server: &str) -> &str {
-    server.split_once(ADDRESS_SEPARATOR).map_or(server, |(_, address)| address)
 }
 
 impl Answer {
@@ -432,6 +368,7 @@ impl Answer {
 
 #[cfg(test)]
 mod tests {
+    use super::super::server_key::key;
     use super::Group::{Others, Preferred};
     use super::*;
 
@@ -440,97 +377,23 @@ mod tests {
     }
 
     #[test]
-    fn service_account_logins_run_concurrently_only_if_their_queue_is_slow_and_one_has_just_succeeded() {
-        let mut attempts = Attempts::default();
-        attempts.accepted(&"a".into(), ProcessTick(0));
-        assert_eq!(attempts.permission("a", Preferred, ProcessTick(1)), LoginPermission::WithLease);
-        attempts.note_slow_lease(Preferred, ProcessTick(500));
-        assert_eq!(
-            [999, 1_000].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
-            [LoginPermission::WithoutLease, LoginPermission::WithLease]
-        );
-        assert_eq!(attempts.permission("b", Others, ProcessTick(501)), LoginPermission::WithLease);
-        attempts.accepted(&"a".into(), ProcessTick(1_400));
-        assert_eq!(
-            [1_499, 1_500].map(|at| attempts.permission("a", Preferred, ProcessTick(at))),
-            [LoginPermission::WithoutLease, LoginPermission::WithLease]
-        );
-    }
-
-    #[test]
-    fn after_waiting_long_for_another_member_service_account_logins_run_concurrently_once_one_succeeds() {
-        let mut attempts = Attempts::default();
-        attempts.accepted(&"a".into(), ProcessTick(0));
-        attempts.note_long_wait(Preferred, ProcessTick(300));
-        assert_eq!(attempts.permission("a", Preferred, ProcessTick(301)), LoginPermission::WithLease);
-        attempts.note_queue(&"a".into(), Preferred, Duration::from_millis(1), 0, ProcessTick(400));
-        assert_eq!(attempts.permission("a", Preferred, ProcessTick(401)), LoginPermission::WithoutLease);
-    }
-
-    #[test]
-    fn a_slow_login_queue_for_the_standbys_does_not_allow_concurrent_logins_at_the_primary() {
-        let mut attempts = Attempts::default();
-        attempts.accepted(&"primary".into(), ProcessTick(0));
-        attempts.accepted(&"standby".into(), ProcessTick(0));
-        attempts.note_slow_lease(Others, ProcessTick(0));
-        assert_eq!(attempts.permission("primary", Preferred, ProcessTick(1)), LoginPermission::WithLease);
-        assert_eq!(attempts.permission("standby", Others, ProcessTick(1)), LoginPermission::WithoutLease);
-    }
-
-    #[test]
-    fn logins_run_concurrently_only_if_their_queue_would_take_too_long_even_at_the_fastest_measured_speed() {
-        let permission = |logins: &[(&str, u64, u32)]| {
-            let mut attempts = Attempts::default();
-            for &(server, milliseconds, waiting) in logins {
-                attempts.accepted(&server.into(), ProcessTick(0));
-                attempts.note_queue(
-                    &server.into(),
-                    Preferred,
-                    Duration::from_millis(milliseconds),
-                    waiting,
-                    ProcessTick(0),
-                );
-            }
-            attempts.permission("far", Preferred, ProcessTick(1))
-        };
-        assert_eq!(permission(&[("far", 40, 6)]), LoginPermission::WithLease);
-        assert_eq!(permission(&[("far", 40, 7)]), LoginPermission::WithoutLease);
-        assert_eq!(permission(&[("far", 40, 0), ("far", 900, 6)]), LoginPermission::WithLease);
-        assert_eq!(permission(&[("near", 1, 0), ("far", 40, 7)]), LoginPermission::WithoutLease);
-    }
-
-    #[test]
-    fn service_account_logins_stay_concurrent_while_they_arrive_too_fast_to_run_one_at_a_time() {
-        let free_until = |every_ms: usize| {
-            let mut attempts = Attempts::default();
-            attempts.note_slow_lease(Preferred, ProcessTick(0));
-            (0..10_000).step_by(every_ms).map(ProcessTick).find(|now| {
-                attempts.accepted(&"a".into(), *now);
-                attempts.note_bypass(Preferred, Duration::from_millis(40), *now);
-                attempts.permission("a", Preferred, *now) == LoginPermission::WithLease
-            })
-        };
-        assert_eq!([4, 20, 40, 100].map(free_until), [None, None, Some(ProcessTick(1_000)), Some(ProcessTick(1_000))]);
-    }
-
-    #[test]
     fn a_rejection_that_does_not_count_toward_lockout_suspends_logins_only_at_its_server_and_expires() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), None, ProcessTick(0));
-        assert_eq!(attempts.permission("c", Others, ProcessTick(1)), LoginPermission::WithLease);
-        let permissions = [4_999, 5_000].map(|at| attempts.permission("b", Others, ProcessTick(at)));
+        attempts.refused(&key("b"), wrong(), None, ProcessTick(0));
+        assert_eq!(attempts.permission(&key("c"), Others, ProcessTick(1)), LoginPermission::WithLease);
+        let permissions = [4_999, 5_000].map(|at| attempts.permission(&key("b"), Others, ProcessTick(at)));
         assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
-        assert_eq!(attempts.accepted(&"b".into(), ProcessTick(5_001)), Some(wrong()));
+        assert_eq!(attempts.accepted(&key("b"), ProcessTick(5_001)), Some(wrong()));
     }
 
     #[test]
     fn a_login_rejected_by_a_possibly_empty_server_is_retried_only_while_another_accepts_the_password() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
+        attempts.refused(&key("b"), wrong(), Some(Others), ProcessTick(0));
         let permissions = [59_999, 60_000].map(|at| {
-            attempts.accepted(&"a".into(), ProcessTick(at));
-            assert_eq!(["a", "b", "c"].map(|server| attempts.may_lack_account(server)), [false, true, false]);
-            attempts.permission("b", Others, ProcessTick(900_000))
+            attempts.accepted(&key("a"), ProcessTick(at));
+            assert_eq!(["a", "b", "c"].map(|server| attempts.may_lack_account(&key(server))), [false, true, false]);
+            attempts.permission(&key("b"), Others, ProcessTick(900_000))
         });
         assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
     }
@@ -538,11 +401,11 @@ mod tests {
     #[test]
     fn a_login_rejected_by_a_possibly_empty_server_is_retried_after_the_server_is_renamed() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Others), ProcessTick(0));
-        attempts.accepted(&"a 192.0.2.1:389".into(), ProcessTick(60_000));
+        attempts.refused(&key("b 192.0.2.2:389"), wrong(), Some(Others), ProcessTick(0));
+        attempts.accepted(&key("a 192.0.2.1:389"), ProcessTick(60_000));
         let renamed = "renamed 192.0.2.2:389";
-        assert!(attempts.may_lack_account(renamed));
-        assert_eq!(attempts.permission(renamed, Others, ProcessTick(60_001)), LoginPermission::WithLease);
+        assert!(attempts.may_lack_account(&key(renamed)));
+        assert_eq!(attempts.permission(&key(renamed), Others, ProcessTick(60_001)), LoginPermission::WithLease);
     }
 
     #[test]
@@ -551,8 +414,9 @@ mod tests {
         attempts.set_forgotten_after(Some(Duration::from_secs(1)));
         for hour in 0..3 {
             for (server, group) in [("b", Others), ("a", Preferred), ("c", Others), ("d", Others)] {
-                if attempts.permission(server, group, ProcessTick(hour * 3_600_000)) == LoginPermission::WithLease {
-                    attempts.refused(&server.into(), wrong(), Some(group), ProcessTick(hour * 3_600_000));
+                if attempts.permission(&key(server), group, ProcessTick(hour * 3_600_000)) == LoginPermission::WithLease
+                {
+                    attempts.refused(&key(server), wrong(), Some(group), ProcessTick(hour * 3_600_000));
                     failures.push(server);
                 }
             }
@@ -564,28 +428,28 @@ mod tests {
     #[test]
     fn a_password_that_only_one_server_rejected_is_retried_there_after_the_directorys_failure_count_expires() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b".into(), wrong(), Some(Others), ProcessTick(0));
-        attempts.accepted(&"a".into(), ProcessTick(1));
-        let first = attempts.suffix("b", Others);
+        attempts.refused(&key("b"), wrong(), Some(Others), ProcessTick(0));
+        attempts.accepted(&key("a"), ProcessTick(1));
+        let first = attempts.suffix(&key("b"), Others);
         assert_eq!(
-            attempts.permission("b", Others, ProcessTick(900_000)),
+            attempts.permission(&key("b"), Others, ProcessTick(900_000)),
             LoginPermission::Refused(wrong()),
             "the policy is not known"
         );
         attempts.set_forgotten_after(Some(Duration::from_secs(1_000)));
-        let permissions = [999_999, 1_000_000].map(|at| attempts.permission("b", Others, ProcessTick(at)));
+        let permissions = [999_999, 1_000_000].map(|at| attempts.permission(&key("b"), Others, ProcessTick(at)));
         assert_eq!(permissions, [LoginPermission::Refused(wrong()), LoginPermission::WithLease]);
-        assert_ne!(attempts.suffix("b", Others), first, "the members still remember the first attempt");
+        assert_ne!(attempts.suffix(&key("b"), Others), first, "the members still remember the first attempt");
     }
 
     #[test]
     fn a_server_that_rejected_the_password_is_not_retried_after_a_rename_or_priority_change() {
         let mut attempts = Attempts::default();
-        attempts.refused(&"b 192.0.2.2:389".into(), wrong(), Some(Preferred), ProcessTick(0));
+        attempts.refused(&key("b 192.0.2.2:389"), wrong(), Some(Preferred), ProcessTick(0));
         for server in ["b 192.0.2.2:389", "renamed 192.0.2.2:389"] {
-            assert_eq!(attempts.permission(server, Others, ProcessTick(1)), LoginPermission::Refused(wrong()));
+            assert_eq!(attempts.permission(&key(server), Others, ProcessTick(1)), LoginPermission::Refused(wrong()));
         }
-        assert_eq!(attempts.permission("c 192.0.2.3:389", Others, ProcessTick(1)), LoginPermission::WithLease);
+        assert_eq!(attempts.permission(&key("c 192.0.2.3:389"), Others, ProcessTick(1)), LoginPermission::WithLease);
     }
 
     #[test]
@@ -594,11 +458,11 @@ mod tests {
         let both = places(&["1", "2"]);
         for (all, preferred, is_allowed) in [(&both, "1", false), (&both, "2", true), (&places(&["2"]), "2", true)] {
             let mut attempts = Attempts::default();
-            attempts.accepted(&"primary 1".into(), ProcessTick(0));
+            attempts.accepted(&key("primary 1"), ProcessTick(0));
             for is_allowed in [is_allowed, false] {
-                attempts.refused(&"standby 2".into(), wrong(), Some(Others), ProcessTick(1));
+                attempts.refused(&key("standby 2"), wrong(), Some(Others), ProcessTick(1));
                 attempts.follow_servers(all, &places(&[preferred]));
-                let permission = attempts.permission("standby 2", Preferred, ProcessTick(2));
+                let permission = attempts.permission(&key("standby 2"), Preferred, ProcessTick(2));
                 assert_eq!(permission == LoginPermission::WithLease, is_allowed, "{all:?} {preferred}");
             }
         }
@@ -607,17 +471,17 @@ mod tests {
     #[test]
     fn a_rejected_password_is_not_retried_when_another_server_is_removed_from_the_configuration() {
         let mut attempts = Attempts::default();
-        attempts.accepted(&"a 1".into(), ProcessTick(0));
-        attempts.accepted(&"b 2".into(), ProcessTick(0));
-        attempts.refused(&"b 2".into(), wrong(), Some(Others), ProcessTick(1));
+        attempts.accepted(&key("a 1"), ProcessTick(0));
+        attempts.accepted(&key("b 2"), ProcessTick(0));
+        attempts.refused(&key("b 2"), wrong(), Some(Others), ProcessTick(1));
         let places = HashSet::from(["2".to_owned()]);
         attempts.follow_servers(&places, &places);
-        assert_eq!(attempts.permission("b 2", Preferred, ProcessTick(2)), LoginPermission::Refused(wrong()));
+        assert_eq!(attempts.permission(&key("b 2"), Preferred, ProcessTick(2)), LoginPermission::Refused(wrong()));
     }
 
     fn accepted_at_old(moved_to: Option<ServerSet>) -> Attempts {
         let mut attempts = Attempts::new(moved_to);
-        attempts.accepted(&"old".into(), ProcessTick(0));
+        attempts.accepted(&key("old"), ProcessTick(0));
         attempts
     }
 
@@ -628,13 +492,17 @@ mod tests {
         let mut moved = accepted_at_old(None);
         moved.note_new_servers(servers);
         for group in [Preferred, Others] {
-            let first = moved.suffix("new", group);
-            assert_eq!(first, Attempts::new(Some(servers)).suffix("new", group));
-            assert_ne!(first, unmoved.suffix("old", group));
-            assert_eq!(moved.suffix("old", group), unmoved.suffix("old", group));
+            let first = moved.suffix(&key("new"), group);
+            assert_eq!(first, Attempts::new(Some(servers)).suffix(&key("new"), group));
+            assert_ne!(first, unmoved.suffix(&key("old"), group));
+            assert_eq!(moved.suffix(&key("old"), group), unmoved.suffix(&key("old"), group));
         }
-        moved.accepted(&"new".into(), ProcessTick(1));
-        assert_eq!(moved.suffix("new", Preferred), unmoved.suffix("old", Preferred), "as at a restarted member");
+        moved.accepted(&key("new"), ProcessTick(1));
+        assert_eq!(
+            moved.suffix(&key("new"), Preferred),
+            unmoved.suffix(&key("old"), Preferred),
+            "as at a restarted member"
+        );
     }
 
     #[test]
@@ -642,7 +510,7 @@ mod tests {
         let [first, second] = [None, Some(ServerSet([1; 32]))].map(|rolled_back_to| {
             let mut attempts = accepted_at_old(rolled_back_to);
             attempts.note_new_servers(ServerSet([2; 32]));
-            attempts.suffix("new", Preferred)
+            attempts.suffix(&key("new"), Preferred)
         });
         assert_ne!(first, second);
     }

@@ -1,18 +1,19 @@
 //! Lets one login of the service account at a time proceed in this process, and counts those that wait.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// How long the next turn to log in stays reserved for a health check that has missed its turn. It is longer than the
 /// usual interval of the health checks.
 const RESERVATION: Duration = Duration::from_secs(7);
 
 pub(super) struct LocalLease {
-    permit: Semaphore,
+    permit: Arc<Semaphore>,
     waiting: AtomicU32,
     /// 1 while the login whose turn it is in this process waits for the other members, otherwise 0.
     asking: AtomicU32,
@@ -27,7 +28,7 @@ pub(super) struct Waiting<'a>(&'a AtomicU32);
 impl LocalLease {
     pub(super) fn new() -> Self {
         Self {
-            permit: Semaphore::new(1),
+            permit: Arc::new(Semaphore::new(1)),
             waiting: AtomicU32::new(0),
             asking: AtomicU32::new(0),
             success: Notify::new(),
@@ -35,9 +36,9 @@ impl LocalLease {
         }
     }
 
-    pub(super) async fn acquire(&self) -> Option<SemaphorePermit<'_>> {
+    pub(super) async fn acquire(&self) -> Option<OwnedSemaphorePermit> {
         let _waiting = Waiting::begin(&self.waiting);
-        self.permit.acquire().await.ok()
+        self.permit.clone().acquire_owned().await.ok()
     }
 
     /// Notes that the login whose turn it is waits for the other members, until the returned guard is dropped.
@@ -49,8 +50,8 @@ impl LocalLease {
         self.asking.load(Ordering::Relaxed) > 0
     }
 
-    pub(super) fn acquire_if_free(&self) -> Option<SemaphorePermit<'_>> {
-        self.permit.try_acquire().ok()
+    pub(super) fn acquire_if_free(&self) -> Option<OwnedSemaphorePermit> {
+        self.permit.clone().try_acquire_owned().ok()
     }
 
     /// Wakes all waiting logins at once after a successful login, because they may no longer need to wait. If each

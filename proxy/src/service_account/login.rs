@@ -8,13 +8,15 @@ use bindproxy_core::account::{Directory, Kind, TIMESTAMP_ROUNDING, policy_discov
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
-use tokio::sync::SemaphorePermit;
 use zeroize::Zeroizing;
 
-use super::attempts::{ADDRESS_SEPARATOR, Attempts, Group, LoginPermission, MAX_LEASE_WAIT};
+use super::attempts::{Attempts, Group, LoginPermission};
 use super::coordinator::{Refused, Report};
+use super::lease_pacing::MAX_LEASE_WAIT;
 use super::local_lease::LocalLease;
 use super::refusal::Refusal;
+use super::sent_login::{Awaited, Lease, REVIEW_INTERVAL, SentLogin};
+use super::server_key::ServerKey;
 use super::server_set::ServerSet;
 use super::surveys::Survey;
 use super::{MESSAGE_ID, ReadError, ServiceAccount, is_patient};
@@ -23,9 +25,8 @@ use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::codec::search::Search;
 use crate::config::DirectoryLogin;
-use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::bound_as::ServiceAccountId;
-use crate::directory_server::endpoint::TargetAddress;
+use crate::directory_server::connection::{ExchangeError, PolicyControl, UpstreamConnection};
 
 const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed
@@ -34,9 +35,11 @@ const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The service account with one password. It survives a reload that changes neither the name nor the password.
 pub(super) struct ServiceAccountLogin {
-    id: ServiceAccountId,
+    pub(super) id: ServiceAccountId,
     pub(super) account: DirectoryLogin,
     pub(super) attempts: Mutex<Attempts>,
+    /// The server of each login that is still awaited after its account read has given up.
+    pub(super) unanswered: Mutex<Vec<ServerKey>>,
     /// This login state has its own clock, because it outlives the `ServiceAccount` that created it.
     clock: Clock,
     /// The locks that let one login at a time proceed in this process, one for each [`Group`] of servers.
@@ -50,6 +53,7 @@ impl ServiceAccountLogin {
             id: ServiceAccountId(NEXT.fetch_add(1, Ordering::Relaxed)),
             account,
             attempts: Mutex::new(Attempts::new(moved_to)),
+            unanswered: Mutex::default(),
             clock: Clock::start(),
             leases: [LocalLease::new(), LocalLease::new()],
         }
@@ -62,7 +66,7 @@ impl ServiceAccountLogin {
     }
 
     /// Returns true if the login may be sent without waiting for other service account logins to finish.
-    fn may_bypass_lease(&self, server: &str, group: Group) -> Result<bool, ReadError> {
+    fn may_bypass_lease(&self, server: &ServerKey, group: Group) -> Result<bool, ReadError> {
         match self.attempts.lock().permission(server, group, self.clock.now()) {
             LoginPermission::WithoutLease => Ok(true),
             LoginPermission::WithLease => Ok(false),
@@ -75,22 +79,14 @@ impl ServiceAccountLogin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckLogin {
     Accepted,
-    /// This server has rejected the service account, and may not have its entry.
-    NoAccount,
+    /// This server has rejected the service account, and may not have its entry. Unless that is certain, the password
+    /// may have been changed.
+    NoAccount {
+        is_certain: bool,
+    },
     /// The login failed with a result code that says nothing about the password.
     Failed(u32),
     Unknown,
-}
-
-/// Returns the name under which the answers of a server are kept. It includes the address, because a host name may
-/// stand for several servers, and a reload may give an upstream's name to another server.
-fn server_key(connection: &UpstreamConnection) -> Arc<str> {
-    let name = &connection.target.name;
-    match (&connection.target.endpoint, connection.address.socket) {
-        (_, Some(socket)) => format!("{name}{ADDRESS_SEPARATOR}{socket}").into(),
-        (TargetAddress::Socket(path), None) => format!("{name}{ADDRESS_SEPARATOR}{}", path.display()).into(),
-        (_, None) => name.clone(),
-    }
 }
 
 impl ServiceAccount {
@@ -125,17 +121,26 @@ impl ServiceAccount {
         let has_missed_lease = matches!(logged_in, Err(ReadError::Busy));
         // Reserve the next turn to log in for a health check that has missed its turn. Only the check's login can show
         // that a server which hides its entries has lost them, or has them again.
-        if (has_missed_lease || connection.address.lacks_entries()) && !connection.address.health().reads_time_out() {
+        if (has_missed_lease || connection.address.plan().lacks_entries()) && !connection.address.plan().is_stalled {
             let lease = &login.leases[self.group_of(&connection.target.name) as usize];
             lease.note_check(has_missed_lease, login.clock.now());
         }
         match logged_in {
             Ok(()) => CheckLogin::Accepted,
-            Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => CheckLogin::NoAccount,
+            Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => {
+                // Without the password policy control, slapd gives the same answer to an incorrect password.
+                let is_certain = match self.kind_of_any_server() {
+                    Some(Kind::ActiveDirectory | Kind::DirectoryServer389 | Kind::FreeIpa) => true,
+                    Some(Kind::OpenLdap | Kind::OpenDj) | None => {
+                        login.attempts.lock().has_seen_policy_control(Some(&ServerKey::of(connection)))
+                    }
+                };
+                CheckLogin::NoAccount { is_certain }
+            }
             Err(ReadError::CredentialsRefused(_))
-                if hides_missing && login.attempts.lock().may_lack_account(&server_key(connection)) =>
+                if hides_missing && login.attempts.lock().may_lack_account(&ServerKey::of(connection)) =>
             {
-                CheckLogin::NoAccount
+                CheckLogin::NoAccount { is_certain: false }
             }
             Err(ReadError::CredentialsRefused(Refusal { code, .. }) | ReadError::Failed(code)) => {
                 CheckLogin::Failed(code)
@@ -175,43 +180,66 @@ impl ServiceAccount {
         if connection.is_service_account(login.id) {
             return Ok(());
         }
-        let (server, group) = (server_key(connection), self.group_of(&connection.target.name));
+        let (server, group) = (ServerKey::of(connection), self.group_of(&connection.target.name));
         if let Some(age) = self.coordinator.get().and_then(|it| it.time_since_flush(&login.account.name)) {
             login.attempts.lock().note_flush(age, login.clock.now());
         }
-        let (lease, report) = self.acquire_lease(login, &server, group, deadline).await?.unzip();
-        let queue = &login.leases[group as usize];
+        let lease = self.wait_for_turn(login, &server, group, deadline).await?;
+        let (queue, has_lease) = (&login.leases[group as usize], lease.is_some());
         // A concurrent login still takes the login lock if it is free. If the server pauses now and logins go back to
         // one at a time, they must wait for this one, or both could fail.
-        let _free_lease = lease.is_none().then(|| queue.acquire_if_free());
+        let lease = lease.unwrap_or_else(|| Lease { _local: queue.acquire_if_free(), report: None });
         let sent_at = login.clock.now();
-        if queue.is_reserved_for_check(sent_at) && connection.address.health().reads_time_out() {
+        if queue.is_reserved_for_check(sent_at) && connection.address.plan().is_stalled {
             return Err(ReadError::Busy);
         }
-        self.send_login(connection, login, group, report.flatten(), deadline).await?;
+        let _lease = self.send_login(connection, login, group, lease, deadline).await?;
         let now = login.clock.now();
         let taken = now.since(sent_at);
         if !is_patient() {
             connection.address.distance.note_login(taken);
         }
-        if lease.is_some() {
-            login.attempts.lock().note_queue(&server, group, taken, queue.waiting(), now);
+        if has_lease {
+            login.attempts.lock().pacing.note_queue(&server, group, taken, queue.waiting(), now);
             queue.announce_success();
         } else {
-            login.attempts.lock().note_bypass(group, taken, now);
+            login.attempts.lock().pacing.note_bypass(group, taken, now);
         }
         Ok(())
     }
 
-    /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None`
-    /// if the login may be sent concurrently instead.
-    async fn acquire_lease<'l>(
+    /// Like [`Self::acquire_lease`], but also waits for the server's answer to an earlier login.
+    async fn wait_for_turn(
         &self,
-        login: &'l ServiceAccountLogin,
-        server: &Arc<str>,
+        login: &ServiceAccountLogin,
+        server: &ServerKey,
         group: Group,
         deadline: ProcessTick,
-    ) -> Result<Option<(SemaphorePermit<'l>, Option<Report>)>, ReadError> {
+    ) -> Result<Option<Lease>, ReadError> {
+        let is_answered = || !login.unanswered.lock().contains(server);
+        loop {
+            if is_answered()
+                && let lease = self.acquire_lease(login, server, group, deadline).await?
+                && is_answered()
+            {
+                return Ok(lease);
+            }
+            if self.left(deadline).is_zero() {
+                return Err(ReadError::Busy);
+            }
+            tokio::time::sleep(REVIEW_INTERVAL.min(self.left(deadline))).await;
+        }
+    }
+
+    /// Waits until no other session and no other member logs in, so that a changed password fails once. Returns `None`
+    /// if the login may be sent concurrently instead.
+    async fn acquire_lease(
+        &self,
+        login: &ServiceAccountLogin,
+        server: &ServerKey,
+        group: Group,
+        deadline: ProcessTick,
+    ) -> Result<Option<Lease>, ReadError> {
         let queue = &login.leases[group as usize];
         // The login that holds the lock may still find that its rejection only means that one server is empty. Giving
         // up meanwhile would fail the health checks and account reads at the other servers of the same server group.
@@ -229,7 +257,7 @@ impl ServiceAccount {
                 return Ok(None);
             }
             let _asking = queue.ask_members();
-            Ok(Some((lease, self.ask_members(login, server, group, deadline).await?)))
+            Ok(Some(Lease { _local: Some(lease), report: self.ask_members(login, server, group, deadline).await? }))
         });
         let may_bypass_after_success =
             || queue.after_success_when(|| matches!(login.may_bypass_lease(server, group), Ok(true)));
@@ -240,9 +268,9 @@ impl ServiceAccount {
             () = tokio::time::sleep(MAX_LEASE_WAIT) => {}
         }
         if queue.waits_for_members() {
-            login.attempts.lock().note_long_wait(group, login.clock.now());
+            login.attempts.lock().pacing.note_long_wait(group, login.clock.now());
         } else {
-            login.attempts.lock().note_slow_lease(group, login.clock.now());
+            login.attempts.lock().pacing.note_slow_lease(group, login.clock.now());
             if may_bypass()? {
                 return Ok(None);
             }
@@ -257,11 +285,11 @@ impl ServiceAccount {
     fn refused(
         &self,
         login: &ServiceAccountLogin,
-        server: &Arc<str>,
+        server: &ServerKey,
         refusal: Refusal,
         counted_in: Option<Group>,
     ) -> Option<Refusal> {
-        let location = server.split(['/', ADDRESS_SEPARATOR]).next().and_then(|upstream| self.locations.get(upstream));
+        let location = self.locations.get(server.upstream());
         let mut attempts = login.attempts.lock();
         if let Some(location) = location {
             attempts.locate(server, location);
@@ -270,8 +298,8 @@ impl ServiceAccount {
     }
 
     /// Records a rejection of the same password that another `ServiceAccount` instance has received.
-    pub(super) fn note_rejection(&self, login: &ServiceAccountLogin, server: &Arc<str>, refusal: Refusal) {
-        let group = self.group_of(server.split(ADDRESS_SEPARATOR).next().unwrap_or_default());
+    pub(super) fn note_rejection(&self, login: &ServiceAccountLogin, server: &ServerKey, refusal: Refusal) {
+        let group = self.group_of(&server.name);
         self.refused(login, server, refusal, Some(group));
     }
 
@@ -285,7 +313,7 @@ impl ServiceAccount {
     async fn ask_members(
         &self,
         login: &ServiceAccountLogin,
-        server: &Arc<str>,
+        server: &ServerKey,
         group: Group,
         deadline: ProcessTick,
     ) -> Result<Option<Report>, ReadError> {
@@ -304,22 +332,44 @@ impl ServiceAccount {
         }
     }
 
+    /// Returns the lease after a success.
     async fn send_login(
         &self,
         connection: &mut UpstreamConnection,
-        login: &ServiceAccountLogin,
+        login: &Arc<ServiceAccountLogin>,
         group: Group,
-        report: Option<Report>,
+        lease: Lease,
         deadline: ProcessTick,
-    ) -> Result<(), ReadError> {
+    ) -> Result<Lease, ReadError> {
         let DirectoryLogin { name, password } = &login.account;
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
         // OpenLDAP reports a lockout or an expiry only in this control.
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
-        let (result, verdict) = connection.log_in(&bind, login.id, self.left(deadline)).await?;
-        let (server, refusal) = (server_key(connection), Refusal::of(result, verdict.as_ref()));
+        let limit = self.left(deadline);
+        let mut awaited = Awaited { service_account: self, connection, sent: None };
+        let exchange = async {
+            let pending = awaited.connection.send_bind(&bind, PolicyControl::AsSent).await?;
+            let sent = SentLogin { login: login.clone(), group, lease, bind, pending };
+            let answer = awaited.sent.insert(sent).answer(awaited.connection).await;
+            let sent = awaited.sent.take();
+            Ok(sent.zip(Some(answer?)))
+        };
+        let answered: Result<_, ExchangeError> = tokio::time::timeout(limit, exchange).await.unwrap_or(Ok(None));
+        let (sent, answer) = answered?.ok_or(ExchangeError::Timeout(limit))?;
+        self.take_answer(awaited.connection, sent, answer).await
+    }
+
+    /// Records the answer to a login. Returns the lease after a success.
+    pub(super) async fn take_answer(
+        &self,
+        connection: &mut UpstreamConnection,
+        SentLogin { login, group, mut lease, .. }: SentLogin,
+        (result, verdict): (u32, Option<Verdict>),
+    ) -> Result<Lease, ReadError> {
+        let (login, name) = (&*login, &login.account.name);
+        let (server, refusal) = (ServerKey::of(connection), Refusal::of(result, verdict.as_ref()));
         if verdict.as_ref().is_some_and(Verdict::has_password_policy_control) {
-            login.attempts.lock().note_policy_control();
+            login.attempts.lock().note_policy_control(&server);
         }
         match result {
             code::SUCCESS => {
@@ -328,7 +378,7 @@ impl ServiceAccount {
                     self.surveys.lock().retain(|_, survey| matches!(survey, Survey::Known(_)));
                     self.to_recheck.survey_request.notify_one();
                 }
-                return if refusal.must_change_password() { Err(ReadError::MustChange) } else { Ok(()) };
+                return if refusal.must_change_password() { Err(ReadError::MustChange) } else { Ok(lease) };
             }
             // These result codes say nothing about the password.
             code::OPERATIONS_ERROR | code::BUSY | code::UNAVAILABLE | code::OTHER => {
@@ -353,7 +403,7 @@ impl ServiceAccount {
         // If an empty slapd stalls or restarts before its rejection can be diagnosed, that rejection must not
         // permanently stop the service account's logins at its group of servers.
         let kind = self.kind_of_any_server();
-        let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control();
+        let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control(None);
         let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))
             && self.lacks_policy_control(verdict.as_ref())
             && !kind.is_some_and(Kind::hides_missing_accounts);
@@ -362,7 +412,7 @@ impl ServiceAccount {
             self.refused(login, &server, refusal, None);
             return Err(ReadError::CredentialsRefused(refusal));
         }
-        let report = match report {
+        let report = match lease.report.take() {
             Some(report) => Some(report),
             None => self.ask_members(login, &server, group, deadline).await.ok().flatten(),
         };

@@ -15,20 +15,23 @@ mod generated_references;
 mod inquiry;
 mod inspection;
 mod invisible_logins;
+mod lease_pacing;
 mod local_lease;
 mod login;
 pub(crate) mod own_expiry;
 mod refusal;
 pub(crate) mod search;
 mod search_limit;
+mod sent_login;
 mod server_change;
+mod server_key;
 mod server_set;
 pub(crate) mod surveys;
 mod to_recheck;
 
 use std::collections::HashMap;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bindproxy_core::account::grant::Grantee;
@@ -74,6 +77,8 @@ const TOO_MANY_LOGINS_SHOW_FOR: Duration = Duration::from_secs(60);
 
 /// Reads accounts as configured in `directory`. All workers share it.
 pub struct ServiceAccount {
+    this: Weak<Self>,
+    request_timeout: Duration,
     /// The service account, or `None` if accounts are read anonymously.
     login: Option<Arc<ServiceAccountLogin>>,
     servers: ServerSet,
@@ -138,7 +143,11 @@ impl ServiceAccount {
     pub fn build(loaded: &Loaded, metrics: &Metrics) -> Option<Arc<Self>> {
         let login =
             loaded.material.directory_login.clone().map(|account| Arc::new(ServiceAccountLogin::new(account, None)));
-        Self::with_login(loaded, metrics, login, None).map(Arc::new)
+        Self::with_login(loaded, metrics, login, None).map(Self::shared)
+    }
+
+    fn shared(self) -> Arc<Self> {
+        Arc::new_cyclic(|this| Self { this: this.clone(), ..self })
     }
 
     fn with_login(
@@ -150,6 +159,8 @@ impl ServiceAccount {
         let directory = loaded.config.directory.as_ref()?;
         let upstreams = &loaded.config.upstreams;
         Some(Self {
+            this: Weak::new(),
+            request_timeout: loaded.config.upstream_policy.request_timeout_seconds.duration(),
             login,
             servers: ServerSet::of(upstreams),
             locations: upstreams.iter().map(|it| (it.name.clone(), server_set::location(it))).collect(),

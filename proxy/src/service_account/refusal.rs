@@ -6,7 +6,7 @@ use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::store::{PolicyError, Verdict};
 
 use crate::codec::code;
-use crate::directory_server::health::failed_logins::lacks_logon_server;
+use bindproxy_core::failover::lacks_logon_server;
 
 const STRONGER_AUTH_REQUIRED: u32 = 8;
 const INVALID_DN_SYNTAX: u32 = 34;

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use super::ServiceAccount;
 use super::login::ServiceAccountLogin;
 use super::refusal::Refusal;
+use super::server_key::ServerKey;
 use super::server_set::{ServerSet, location};
 use crate::config::Loaded;
 use crate::directory_server::endpoint::{Target, TargetAddress};
@@ -57,7 +58,7 @@ impl<'a> ServerChange<'a> {
             new.attempts.lock().follow_move(&replaced.attempts.lock(), &self.places);
         }
         let service_account = ServiceAccount::with_login(self.loaded, metrics, login, self.previous)?;
-        Some(Arc::new(ServiceAccount { is_move_open: is_move_open.into(), ..service_account }))
+        Some(ServiceAccount { is_move_open: is_move_open.into(), ..service_account }.shared())
     }
 
     /// Returns the service account login in use, unless the new configuration has another name or password for it.
@@ -75,7 +76,7 @@ impl<'a> ServerChange<'a> {
     }
 
     /// Returns the rejections of `account` that still hold after the change.
-    fn rejections(&self, account: &ServiceAccountLogin) -> Vec<(Arc<str>, Refusal)> {
+    fn rejections(&self, account: &ServiceAccountLogin) -> Vec<(ServerKey, Refusal)> {
         if self.has_credentials_of(account) {
             account.attempts.lock().lasting_rejections_at(&self.places)
         } else {
@@ -112,7 +113,7 @@ pub struct Trial(Mutex<Option<(ServerSet, Arc<ServiceAccountLogin>)>>);
 
 impl Trial {
     /// Returns the service account that tests the servers of `change`, or `None` if no password may be sent.
-    pub fn service_account(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<ServiceAccount> {
+    pub fn service_account(&self, change: &ServerChange<'_>, metrics: &Metrics) -> Option<Arc<ServiceAccount>> {
         // If the servers stay the same, do not try a new password: it may be meant for another configuration change
         // that is still being rejected.
         let is_same = change.previous.is_some_and(|previous| previous.servers == change.servers);
@@ -126,10 +127,13 @@ impl Trial {
             Some(_) | None => change.new_account(Some(change.servers.on_trial()))?,
         };
         *last = Some((change.servers, account.clone()));
-        Some(ServiceAccount {
-            is_trial: true,
-            ..ServiceAccount::with_login(change.loaded, metrics, Some(account), None)?
-        })
+        Some(
+            ServiceAccount {
+                is_trial: true,
+                ..ServiceAccount::with_login(change.loaded, metrics, Some(account), None)?
+            }
+            .shared(),
+        )
     }
 
     /// Returns why the service account cannot log in at the servers of `change`, if its password is rejected.

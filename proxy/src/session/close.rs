@@ -17,7 +17,6 @@ impl Session {
         if is_orderly {
             self.client.queue().extend(end.notice().iter().flatten());
         }
-        self.report_slow_requests(true);
         // Free the memory now, because the client may take a while to read its last answers.
         self.client.unread = Vec::new();
         // Answers to outstanding operations must not reach the next session.

@@ -9,7 +9,6 @@ use std::time::Duration;
 use bindproxy_core::time::ProcessTick;
 
 use super::Session;
-use super::link::Login;
 use crate::codec::{code, op};
 use crate::upstream::attachment::Attachment;
 use crate::worker::sessions::Phase;
@@ -31,7 +30,6 @@ impl Session {
         );
         if is_write && matches!(result, code::REFERRAL | code::UNWILLING_TO_PERFORM) && self.may_get_better_server() {
             self.worker.pool.routing.report_refused_write();
-            self.choose_as_canary();
             self.handle.start_failing_back(self.worker.now());
         }
     }
@@ -39,7 +37,7 @@ impl Session {
     /// Returns true if the client should be disconnected now, so that its next connection goes to the better server.
     pub(super) fn is_due_to_fail_back(&self, now: ProcessTick) -> bool {
         let Some(since) = self.handle.failing_back_since() else { return false };
-        if !self.has_better_server() && !self.choose_as_canary() {
+        if !self.has_better_server() {
             self.handle.stop_failing_back();
             // The primary is still unavailable. Keep watching, so that the client leaves as soon as the primary is
             // back, and not only after another of its writes has failed.
@@ -51,12 +49,6 @@ impl Session {
         let is_idle = matches!(self.phase(), Phase::Idle | Phase::IdleAttached | Phase::Continuing);
         let has_paused = self.handle.quiet_for(now).min(now.since(since)) >= IDLE_BEFORE_CLOSE;
         is_idle && !self.link.is_paging() && (has_paused || now.since(since) >= MAX_WAIT_FOR_IDLE)
-    }
-
-    /// Returns true if the client's next login will test a primary that looks empty.
-    fn choose_as_canary(&self) -> bool {
-        let (Login::Bound(name), Some(attached)) = (self.link.login(), self.link.attached()) else { return false };
-        self.link.may_be_canary() && self.worker.pool.routing.choose_canary(name, attached.target())
     }
 
     fn may_get_better_server(&self) -> bool {

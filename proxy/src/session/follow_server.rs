@@ -8,23 +8,19 @@ use bindproxy_core::time::ProcessTick;
 
 use super::link::Login;
 use super::{Next, Session};
-use crate::directory_server::health::advice::Advice;
 use crate::metrics::UpstreamResult;
 use crate::refusal::{Closing, Unanswered};
 use crate::upstream::attachment::Attachment;
 use crate::worker::sessions::Phase;
+use bindproxy_core::failover::Advice;
 
 impl Session {
     pub(super) async fn follow_server(&mut self) -> Next {
         if self.is_at_revoked_server() {
             return self.give_up(UpstreamResult::ConnectionLost, Closing::ServerRemoved.into());
         }
-        if let end @ (Next::End(_) | Next::Disconnect(_)) = self.review_withheld_results() {
-            return end;
-        }
-        self.report_slow_requests(false);
         if let Some(since) = self.operations.waiting_since().or(self.link.is_mid_message().then_some(ProcessTick(0)))
-            && (self.waits_in_vain(since) || self.waits_beside_untested_standby(since))
+            && self.waits_in_vain(since)
         {
             return self.give_up(UpstreamResult::Timeout, Unanswered::TimedOut.into());
         }

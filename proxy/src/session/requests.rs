@@ -209,8 +209,7 @@ impl Session {
         let parsed = bind_request::parse(request, peek).ok();
         match (BindPlan::of(self, parsed.as_ref(), now), parsed) {
             (BindPlan::Answer { verdict, name, password }, Some(parsed))
-                if !verdict.is_unconfirmed()
-                    && self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
+                if self.worker.with_settings(|settings| settings.answer_delay.is_zero()) =>
             {
                 self.become_anonymous();
                 verdict.write_response_to(parsed.name, to_client, peek.message_id, parsed.asks_for_password_policy());
@@ -240,7 +239,6 @@ impl Session {
         let mut body = &request[peek.op_offset..];
         let target = element::take(&mut body).ok().and_then(|abandon| element::integer(abandon.body).ok());
         let Some(target) = target.map(i32::cast_unsigned) else { return };
-        self.report_slow_requests(true);
         // An abandon gets no answer, and has no effect on a bind or an answered operation (RFC 4511 section 4.11).
         if self.operations.abandon(target, peek.message_id) && self.link.note_abandoned(target) {
             to_upstream.extend_from_slice(request);
@@ -334,8 +332,7 @@ impl Session {
         if self.is_at_revoked_server() {
             return Handled::Needs(SessionStep::Commanded(Command::FollowServer));
         }
-        let wants_another = !self.link.is_just_attached()
-            && (self.should_return_connection_for_probe(now) || self.link.is_due_to_test_standby(&self.worker, peek));
+        let wants_another = !self.link.is_just_attached() && self.should_return_connection_for_probe(now);
         if wants_another || !self.link.is_attached_for(&self.worker, request, peek, class) {
             // The session cannot leave a shared connection while the directory answers on it.
             self.client.awaits_answers = self.link.attached().is_some() && self.is_answering();
@@ -366,7 +363,6 @@ impl Session {
             self.record_forwarding();
         }
         self.watch_write(request, peek);
-        self.observe_search(request, peek);
         if !self.forward_in_place(request) {
             to_upstream.extend_from_slice(self.with_client_address(request, peek).as_deref().unwrap_or(request));
         }

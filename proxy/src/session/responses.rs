@@ -117,15 +117,6 @@ impl Session {
         }
     }
 
-    /// Passes on the final answer of a search, which was withheld from the client while a standby server was being
-    /// tested.
-    pub(super) fn pass_withheld(&mut self, message: &[u8], peek: &Peek) {
-        let mut tally = Tally::default();
-        self.take_answer(message, peek, self.worker.now(), &mut tally);
-        self.count_tally(tally);
-        self.answer_between_messages(message);
-    }
-
     /// Adds a final answer to `tally`, which counts consecutive answers of the same kind. If this answer is of another
     /// kind, the tally is first added to the metrics and reset.
     fn tally(&mut self, tally: &mut Tally, answered: AnswerKey) {
@@ -143,7 +134,7 @@ impl Session {
             let result = code.map_or(UpstreamResult::Other, UpstreamResult::from_code);
             attached.target().metrics.answered(kind, result, taken, count);
             if let Some(code @ 1..) = code {
-                attached.target().request_answered(attached.address(), code, self.worker.now());
+                attached.target().request_answered(attached.address(), code);
                 // GLAuth closes the connection after it has refused a search. A bind that is sent on it next would be
                 // lost.
                 if request == op::SEARCH_REQUEST && attached.address().after_refusal.closes() {
@@ -187,11 +178,6 @@ impl Session {
         let matters = is_page || !matches!(operation.on_success, OnSuccess::Nothing) || operation.observers.is_some();
         if matters && message.len() < peek.total && peek.total <= MAX_HELD_ANSWER_BYTES {
             return Passing::Hold;
-        }
-        if let Some(findings) = operation.observers.as_mut().and_then(|observers| observers.findings.take())
-            && self.withholds_result(findings, message, peek, now)
-        {
-            return Passing::Drop;
         }
         let Some(operation) = self.operations.finish(peek.message_id) else { return Passing::Pass };
         if is_page {

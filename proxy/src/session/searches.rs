@@ -184,7 +184,7 @@ impl Session {
     ) {
         match watched {
             // An empty replica finds no users. If its answer were cached, clients of healthy servers would get it too.
-            Watched::Search(_) if self.link.attached().is_some_and(|it| it.address().lacks_entries()) => {}
+            Watched::Search(_) if self.link.attached().is_some_and(|it| it.address().plan().lacks_entries()) => {}
             Watched::Search(fetch) => fetch.finish(answer, peek, self.worker.shared.gate.time().of(now)),
             Watched::Write(write) => {
                 if write.finish(result::code_of(answer, peek).filter(|_| op::response_to(request) == Some(peek.op))) {

@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::findings::Findings;
 use super::write_effects::OnSuccess;
 use crate::access_log::Pending;
 use crate::access_log::record::Ending;
@@ -25,11 +24,6 @@ pub enum Watched {
 pub struct Observers {
     pub watched: Option<Watched>,
     pub record: Option<Pending>,
-    /// What the search has found so far. Set only for a search at a server that is not healthy.
-    pub findings: Option<Findings>,
-    /// The empty result of a search at a standby server that may be incomplete. It is withheld from the client until
-    /// the standby has shown that it has the data.
-    pub withheld: Option<(Vec<u8>, Peek)>,
 }
 
 impl Observers {
@@ -37,9 +31,6 @@ impl Observers {
     pub fn add(&mut self, message: &[u8], peek: &Peek) {
         if let Some(Watched::Search(fetch)) = &mut self.watched {
             fetch.add(message, peek);
-        }
-        if let Some(findings) = &mut self.findings {
-            findings.add(message, peek);
         }
         if let Some(record) = &mut self.record {
             record.add_entries((peek.op == op::SEARCH_RESULT_ENTRY).into());
@@ -123,20 +114,6 @@ impl Operations {
         if let Some(last) = self.list.back_mut() {
             last.observers.get_or_insert_default().record = Some(record);
         }
-    }
-
-    /// Starts recording whether the search that was just started finds entries.
-    pub fn observe_last(&mut self, findings: Findings) {
-        if let Some(last) = self.list.back_mut() {
-            last.observers.get_or_insert_default().findings = Some(findings);
-        }
-    }
-
-    /// Iterates over the empty search results that are withheld while a standby server is tested, each with the time of
-    /// its request.
-    pub fn withheld(&mut self) -> impl Iterator<Item = (ProcessTick, &mut Option<(Vec<u8>, Peek)>)> {
-        let all = self.list.iter_mut().filter_map(|it| Some((it.since, &mut it.observers.as_mut()?.withheld)));
-        all.filter(|(_, withheld)| withheld.is_some())
     }
 
     pub fn fetches(&mut self) -> impl Iterator<Item = &mut Fetch> {

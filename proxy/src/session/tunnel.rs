@@ -9,10 +9,10 @@ use bindproxy_core::time::ProcessTick;
 
 use super::link::OwnConnection;
 use super::{Next, Session};
-use crate::directory_server::health::advice::Advice;
 use crate::net::tunnel::{Broken, Tunnel};
 use crate::refusal::{Closing, End, Unanswered};
 use crate::worker::sessions::{Command, Phase};
+use bindproxy_core::failover::Advice;
 
 /// A stream without traffic for this long counts as idle, because the proxy cannot see where an operation ends.
 const IDLE_AFTER_SILENCE: Duration = Duration::from_secs(1);

@@ -6,10 +6,10 @@ use bindproxy_core::time::ProcessTick;
 
 use super::{Next, Session};
 use crate::config::WhenDown;
-use crate::directory_server::health::address::Observation;
 use crate::metrics::{Operation, RequestResult, UpstreamResult};
 use crate::net::stream::Transport;
 use crate::refusal::{Closing, End, Unanswered};
+use bindproxy_core::failover::{Observation, Reach};
 
 /// While the proxy's port or Unix socket is open, a client that gets no answer keeps its connection for at least this long. Dovecot
 /// reconnects without a pause, and would do so hundreds of times a second.
@@ -45,13 +45,13 @@ impl Session {
     /// request will get no answer. Its client would otherwise wait until TCP gives up, although its next address may
     /// work.
     pub(super) fn waits_in_vain(&self, since: ProcessTick) -> bool {
-        let Some(attached) = self.link.attached().filter(|it| it.address().health().has_recent_failure()) else {
+        let Some(attached) = self.link.attached().filter(|it| it.address().plan().reach != Reach::Answering) else {
             return false;
         };
         attached.target().observe(attached.address(), Observation::Unanswered { since });
         self.listener.when_down == WhenDown::Refuse
             && self.worker.shared.dialer.reachability.is_cut_off()
-            && attached.address().has_lost_request(since, self.worker.now())
+            && attached.address().plan().has_lost_request(self.worker.now().since(since))
     }
 
     /// Waits until the client's connection may be closed.
@@ -70,8 +70,8 @@ impl Session {
                 let _ = tokio::time::timeout(DECISION_TIMEOUT, reachability.confirm()).await;
             }
             // A client that has lost its server should go on to a healthy one at once.
-            let has_healthy_server = self.worker.with_settings(|settings| settings.targets.has_healthy_server());
-            if !(is_lost && has_healthy_server) || reachability.is_cut_off() {
+            let has_working_server = self.worker.with_settings(|settings| settings.targets.has_working_server());
+            if !(is_lost && has_working_server) || reachability.is_cut_off() {
                 tokio::time::sleep(MIN_CONNECTION_AGE.saturating_sub(self.handle.age(self.worker.now()))).await;
             }
         };

@@ -61,7 +61,7 @@ impl Page {
     fn logins(&self, upstreams: &[UpstreamReport]) -> Logins {
         let settings = self.settings.load();
         let responding = || settings.targets.iter().filter(|target| !self.is_silent(&target.name));
-        let serves = responding().any(|target| target.state.is_healthy() && !target.state.has_recent_failure());
+        let serves = responding().any(|target| target.plan().is_healthy() && !target.plan().has_failed);
         if upstreams.is_empty() {
             return Logins::Work;
         }
@@ -69,7 +69,7 @@ impl Page {
         let has_silent = in_use.any(|target| self.is_silent(&target.name));
         if serves && !has_silent {
             Logins::Work
-        } else if upstreams.iter().any(|upstream| upstream.up) && responding().any(|target| target.state.is_up()) {
+        } else if upstreams.iter().any(|upstream| upstream.up) && responding().any(|target| target.plan().is_up) {
             Logins::MayFail
         } else {
             Logins::Fail

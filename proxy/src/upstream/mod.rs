@@ -3,14 +3,12 @@
 //! [`targets`] has the servers of one configuration, in the order of [`select`]; [`discover`] finds those that DNS lists,
 //! and [`check`] watches them. A session takes an exclusive connection from its worker's [`pool`], or uses a [`shared`]
 //! one, as its [`attachment`]. [`routing`] tells the session when to change servers, and reports how its binds end.
-//! [`outage_watch`] decides when the listeners close their ports.
 
 pub(crate) mod attachment;
 pub(crate) mod check;
 pub(crate) mod concurrent_surveys;
 pub(crate) mod discover;
 pub(crate) mod groups;
-pub(crate) mod outage_watch;
 pub(crate) mod pdc_emulator;
 pub(crate) mod pool;
 pub(crate) mod removed_servers;

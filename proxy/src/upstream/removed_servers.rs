@@ -9,7 +9,7 @@ use super::discover::endpoints::Endpoints;
 use super::discover::listing::UNLISTED_GRACE;
 use super::targets::{Removal, Targets};
 use crate::directory_server::endpoint::route::{Route, Routes, Standing};
-use crate::directory_server::endpoint::{Target, TargetAddress, TargetState};
+use crate::directory_server::endpoint::{Target, TargetAddress};
 
 /// Updates, for each route (the connections to one address with the same settings), whether its clients may stay or
 /// must leave. Called every second.
@@ -22,7 +22,7 @@ pub fn review(routes: &Routes, targets: &Targets, now: ProcessTick) {
             _ if targets.removal == Removal::AtOnce => Standing::Revoked,
             Standing::Revoked => standing,
             _ if is_unlisted(route, targets) => Standing::Unlisted { since: gone_since },
-            _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets, now) => Standing::Outdated,
+            _ if targets.removal == Removal::WhenReplaced && !has_proven_server(targets) => Standing::Outdated,
             Standing::Retired { .. } => standing,
             Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {
                 let is_untrusted = targets.with_unlisted().any(|target| leads_to(route, target));
@@ -64,14 +64,13 @@ fn is_unlisted(route: &Route, targets: &Targets) -> bool {
 
 /// Returns whether a configured server has shown that it works. A new server counts as up until it fails. If that were
 /// enough, a configuration change to a server that is down would disconnect the only clients that still work.
-fn has_proven_server(targets: &Targets, now: ProcessTick) -> bool {
-    // A server without a `contextCSN` stays degraded, even when it is the only server and logs users in. So such a
-    // server counts as working once it has authenticated a user and no complete server is left.
-    let has_taken_over = |state: &TargetState| {
-        state.may_be_complete() && state.probation.has_authenticated() && targets.complete_addresses(now).is_empty()
-    };
-    let mut working = targets.iter().filter(|it| it.has_answered() && it.state.addresses.has_working_one());
-    working.any(|it| it.state.is_healthy() || has_taken_over(&it.state))
+fn has_proven_server(targets: &Targets) -> bool {
+    targets.iter().any(|target| {
+        let plan = target.plan();
+        // A substitute may be empty, unless it has authenticated a user.
+        let works = plan.is_healthy() || (plan.is_working() && target.state.probation.has_authenticated());
+        works && plan.has_working_address && target.has_answered()
+    })
 }
 
 fn allows(route: &Route, upstream: &Endpoints, target: &Arc<Target>) -> bool {

@@ -81,7 +81,7 @@ async fn survey_all<'a>(dialer: &Dialer, targets: &'a Targets) -> Vec<Surveyed<'
     let limit = targets.policy.request_timeout_seconds.duration();
     // Skip a stalled server. The service account's login there would keep the permission to try that account's password
     // until it timed out, and delay the account reads at the other servers.
-    let is_stalled = |target: &Target| target.state.is_stalled() && targets.has_healthy_server();
+    let is_stalled = |target: &Target| target.plan().is_stalled && targets.has_working_server();
     let servers = targets.representatives().into_iter();
     let mut round: Vec<_> =
         servers.map(|target| Surveyed { target, result: None, is_down: is_stalled(target) }).collect();

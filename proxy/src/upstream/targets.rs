@@ -13,43 +13,17 @@ use super::select;
 use crate::codec::frame::Peek;
 use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::directory_server::affinity::NameHash;
+use crate::directory_server::connection::implicit_login::FirstUse;
+use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::mark::{CheckMark, Origin};
 use crate::directory_server::endpoint::route::{Route, Standing};
 use crate::directory_server::endpoint::session_slots::HeldByClients;
 use crate::directory_server::endpoint::suffixes;
-use crate::directory_server::endpoint::{Target, TargetState};
-use crate::directory_server::health::address::Observation;
-use crate::directory_server::health::advice::{Advice, Situation};
+use crate::directory_server::planner::{PlannedServer, Planner};
 use crate::metrics::Metrics;
 use crate::service_account::ServiceAccount;
-
-/// Ranks a server by its health. Servers are tried in the order of these variants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Tier {
-    Healthy,
-    /// The server is down, but is still tried because it may be back. In a rolling restart the second server stops
-    /// before the checks have noticed the first one's return, and for some seconds the only running server counts as
-    /// down.
-    Down,
-    /// The server answers, but logins may fail there. That is worse for a client than waiting.
-    Degraded,
-    /// The server lacks the users' entries, so it rejects correct passwords with result 49. Even no answer from a
-    /// stalled server is better than that.
-    Empty,
-}
-
-impl Tier {
-    fn of_unhealthy(state: &TargetState, now: ProcessTick) -> Self {
-        if state.lacks_entries(now) {
-            Self::Empty
-        } else if state.was_last_seen_degraded() {
-            Self::Degraded
-        } else {
-            Self::Down
-        }
-    }
-}
+use bindproxy_core::failover::{Advice, Observation, Preference, Reach, ServerPlan, Tier};
 
 /// When clients must leave a server that a reload has removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,6 +107,38 @@ impl Targets {
         Arc::new(self)
     }
 
+    /// Makes these the servers for which `planner` plans. That must happen before a client can get them.
+    pub fn activate(&self, planner: &Arc<Planner>) {
+        // `bindproxy reload --force` confirms that the servers should show no more than they do.
+        for target in self.with_unlisted().filter(|_| self.removal == Removal::AtOnce) {
+            target.state.addresses.all().iter().for_each(|address| target.observe(address, Observation::NewBaseline));
+        }
+        planner.follow(self.planned(self.policy.strategy).collect(), self.policy.health_check.clone());
+    }
+
+    fn planned(&self, strategy: Strategy) -> impl Iterator<Item = PlannedServer> {
+        self.upstreams.iter().enumerate().flat_map(move |(number, upstream)| {
+            let priority = match strategy {
+                _ if upstream.configured.weight == 0 => u64::MAX,
+                Strategy::Priority | Strategy::Affinity => upstream.configured.priority.into(),
+                Strategy::RoundRobin | Strategy::LeastConnections => 0,
+            };
+            let listed = upstream.members().iter().map(|(target, rank)| (target, rank.tier(), true));
+            let all = listed.chain(upstream.unlisted().iter().map(|target| (target, 0, false)));
+            all.map(move |(target, within_upstream, is_listed)| PlannedServer {
+                target: target.clone(),
+                preference: Preference { priority, upstream: number, within_upstream },
+                is_listed,
+            })
+        })
+    }
+
+    /// Returns how health checks use a connection. Servers are compared by the entries that they show, so none may be
+    /// read with more rights than another. If only one is logged in by a client certificate, the others would look empty.
+    pub fn first_use_of_checks(&self) -> FirstUse {
+        if self.iter().all(|target| target.has_own_identity) { FirstUse::Check } else { FirstUse::Anonymous }
+    }
+
     pub fn after_reload(&self, service_account: Option<Arc<ServiceAccount>>, removal: Removal) -> Arc<Self> {
         Self { service_account, removal, ..self.clone() }.with_servers()
     }
@@ -162,7 +168,7 @@ impl Targets {
     }
 
     /// Iterates over all servers, in the order of the configuration.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = &Arc<Target>> {
+    pub fn iter(&self) -> std::slice::Iter<'_, Arc<Target>> {
         self.list.iter()
     }
 
@@ -185,31 +191,23 @@ impl Targets {
         self.checked().any(|checked| Arc::ptr_eq(checked, target))
     }
 
-    /// Returns the servers that may be tried now, best first. `name` is the name of a bind, see [`Self::affinity_of`].
-    pub fn in_order(&self, name: Option<NameHash>, now: ProcessTick) -> Vec<(Arc<Target>, Tier)> {
+    /// Returns the servers that are worth trying, best first. `name` is the name of a bind, see [`Self::affinity_of`].
+    /// The skipped ones are included, because they may take over while the others are tried.
+    pub fn in_order(&self, name: Option<NameHash>) -> Vec<(Arc<Target>, Tier)> {
         let counter = self.list.first().map_or(0, |target| target.state.next_round_robin());
-        let healthy = self.order(name, counter, TargetState::is_healthy);
+        let healthy = self.order(name, counter, ServerPlan::is_healthy);
         let mut order: Vec<_> = healthy.map(|target| (target.clone(), Tier::Healthy)).collect();
         if order.len() == self.list.len() {
             return order;
         }
-        // Append all servers that are not listed yet, whatever their health is by now. If we listed only those that are
-        // down or degraded, a server that comes up between the pass over the healthy servers and this pass would be in
-        // neither list, and a client would fail if it were the only one.
-        for target in self.order(name, counter, |_| true) {
-            if !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target)) {
-                order.push((target.clone(), Tier::of_unhealthy(&target.state, now)));
-            }
-        }
-        // A server that lacks only its `contextCSN` may be a complete copy, unlike one that reports its base entry as
-        // missing.
-        order.sort_by_cached_key(|(target, tier)| (*tier, *tier == Tier::Empty && !target.state.may_be_complete()));
-        // A server that has been silent for long is left out, so that in an outage clients fail at once instead of
-        // waiting. A health check brings it back. Without health checks, one client a second may try it.
-        let is_due = |state: &TargetState| !self.policy.health_check.enabled && state.may_probe(now);
-        order.retain(|(target, _)| {
-            target.state.is_up() || !target.state.is_not_worth_trying(now) || is_due(&target.state)
-        });
+        // Append all servers that are not listed yet, whatever their health is by now. Otherwise, a server that comes up
+        // between the two passes would be in neither list, and a client would fail if it were the only one.
+        let is_new = |target: &&Arc<Target>| !order.iter().any(|(listed, _)| Arc::ptr_eq(listed, target));
+        let mut others: Vec<_> = self.order(name, counter, |_| true).filter(is_new).map(|it| (it, it.plan())).collect();
+        others.sort_by_key(|(_, plan)| plan.rank());
+        order.extend(
+            others.iter().filter(|(_, plan)| plan.is_worth_trying).map(|(it, plan)| ((*it).clone(), plan.tier)),
+        );
         order
     }
 
@@ -217,7 +215,7 @@ impl Targets {
         &self,
         name: Option<NameHash>,
         counter: u64,
-        is_usable: fn(&TargetState) -> bool,
+        is_usable: fn(&ServerPlan) -> bool,
     ) -> impl Iterator<Item = &Arc<Target>> {
         let strategy = if name.is_some() { Strategy::Affinity } else { self.policy.strategy };
         let candidates: Vec<_> = self.upstreams.iter().map(|upstream| upstream.candidate(is_usable)).collect();
@@ -252,8 +250,7 @@ impl Targets {
 
     /// Returns the server to which the binds of `name` go now, or `None` if all are down.
     pub fn upstream_of(&self, name: NameHash) -> Option<&Arc<Target>> {
-        let first = |is_usable| self.order(Some(name), 0, is_usable).next();
-        first(TargetState::is_healthy).or_else(|| first(TargetState::is_up))
+        self.order(Some(name), 0, |plan| plan.is_candidate).next()
     }
 
     /// Returns the servers to which the next unknown password of `account` may go, among those that are `reachable`.
@@ -266,7 +263,7 @@ impl Targets {
             self.service_account.as_ref().is_some_and(|service_account| service_account.soft_lockout.is_some());
         if let Some(account) = account.filter(|_| has_soft_lockout && self.pins_accounts()) {
             let order = |is_usable| self.order(Some(NameHash::of_account(account)), 0, is_usable);
-            return Vec::from_iter(order(TargetState::is_healthy).chain(order(|_| true)).find(|it| reachable(it)));
+            return Vec::from_iter(order(|plan| plan.is_candidate).chain(order(|_| true)).find(|it| reachable(it)));
         }
         let all = self.list.iter().filter(|target| reachable(target));
         let (best, others): (Vec<_>, Vec<_>) = all.partition(|target| self.takes_new_clients(target));
@@ -275,7 +272,7 @@ impl Targets {
 
     /// Returns whether a client that could not keep its connection would keep one after its next bind.
     pub fn has_room_again(&self, held: &HeldByClients) -> bool {
-        let up = || self.list.iter().filter(|target| target.state.is_up());
+        let up = || self.list.iter().filter(|target| target.plan().is_up);
         // The next bind of the same name goes to the same upstream.
         let bound_to = up().find(|target| self.policy.strategy == Strategy::Affinity && target.name == held.upstream);
         match bound_to {
@@ -302,157 +299,49 @@ impl Targets {
     /// Returns whether a new anonymous client may be sent to `target`. A standby takes none while a server with a
     /// better priority is healthy.
     pub fn takes_new_clients(&self, target: &Arc<Target>) -> bool {
-        let has_healthy_server = self.list.iter().any(|target| target.state.is_healthy());
-        let is_usable = if has_healthy_server { TargetState::is_healthy } else { TargetState::is_up };
-        self.is_best(target, is_usable)
+        target.plan().is_chosen && self.is_current(target)
     }
 
     /// Returns true if `target` gets clients only while a better server is down or degraded.
     pub fn is_standby(&self, target: &Arc<Target>) -> bool {
-        !self.is_best(target, |_| true)
+        target.plan().is_standby || !self.is_current(target)
     }
 
     /// Returns true if no server has a better priority than `target`, even if the strategy ignores priorities. Binds
     /// that are pinned to an account's server follow the priorities with every strategy.
     pub fn has_best_priority(&self, target: &Arc<Target>) -> bool {
-        self.is_best_by(Strategy::Affinity, target, |_| true)
-    }
-
-    /// Returns true if `target` is usable, and no usable server has a better priority.
-    fn is_best(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
-        self.is_best_by(self.policy.strategy, target, is_usable)
-    }
-
-    fn is_best_by(&self, strategy: Strategy, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
-        let Some(own) = self.upstreams.iter().find(|upstream| upstream.prefers(target, is_usable)) else {
-            return false;
-        };
-        let has_priorities = match strategy {
-            Strategy::Priority | Strategy::Affinity => true,
-            Strategy::RoundRobin | Strategy::LeastConnections => false,
-        };
-        !self.upstreams.iter().any(|other| {
-            other.configured.weight > 0
-                && (own.configured.weight == 0 || has_priorities && other.configured.priority < own.configured.priority)
-                && other.iter().any(|target| is_usable(&target.state))
-        })
+        let listed = || self.planned(Strategy::Affinity).filter(|it| it.is_listed);
+        let own = listed().find(|it| Arc::ptr_eq(&it.target, target));
+        own.is_some_and(|own| !listed().any(|other| other.preference.is_before(own.preference)))
     }
 
     /// Returns whether a client that is free to move would be better served elsewhere than at this address. A client at
     /// a healthy standby moves only if the primary has room for it, or it would give up a working connection for
     /// nothing.
     pub fn has_better_than(&self, target: &Arc<Target>, address: &Address) -> bool {
-        if !address.is_healthy() {
-            return self.has_healthy_server();
-        }
         let is_better = |other: &Arc<Target>| {
-            other.state.is_healthy() && other.state.capacity.slots.has_room() && self.takes_new_clients(other)
+            other.plan().is_chosen && other.plan().is_working() && other.state.capacity.slots.has_room()
         };
-        self.list.len() > 1 && !self.takes_new_clients(target) && self.list.iter().any(is_better)
-    }
-
-    /// Returns the best server that has a better priority than `standby`, and is skipped only because it appears to
-    /// have no entries.
-    pub fn empty_looking_server_before(&self, standby: &Target) -> Option<&Arc<Target>> {
-        let priority = |target: &Target| {
-            let upstream = self.upstreams.iter().find(|upstream| *upstream.configured.name == *target.upstream)?;
-            Some(upstream.configured.priority)
-        };
-        let has_priorities = matches!(self.policy.strategy, Strategy::Priority | Strategy::Affinity);
-        let suspects = self.list.iter().filter(|target| has_priorities && target.state.may_hide_entries());
-        suspects.filter(|target| priority(target) < priority(standby)).min_by_key(|target| priority(target))
-    }
-
-    /// Returns the server addresses that are not known to lack entries. They get binds in preference to an empty
-    /// server.
-    pub fn complete_addresses(&self, now: ProcessTick) -> Vec<Arc<Address>> {
-        self.iter().flat_map(|target| target.state.addresses.complete(now)).collect()
-    }
-
-    /// Returns a server that counts as incomplete only because it has no `contextCSN`, so that anonymous searches can
-    /// test it. That is done only if the database of every complete server has failed, and a client has noticed.
-    pub fn standby_for_searches(&self, now: ProcessTick) -> Option<&Arc<Target>> {
-        let can_be_tested = |it: &Arc<Address>| it.health().can_be_tested_by_search();
-        let standbys = self.iter().filter(|target| {
-            target.state.only_lacks_entries() && target.state.addresses.listed().iter().any(can_be_tested)
-        });
-        let standby = standbys.min_by_key(|target| target.state.health().canary_logins.last_failed_test())?;
-        let preferred = self.complete_addresses(now);
-        let has_failed = preferred.iter().any(|it| it.has_failed_bind() || it.health().has_failed_search());
-        (has_failed && preferred.iter().all(|it| it.health().has_lost_database(now))).then_some(standby)
-    }
-
-    /// Returns true if `address` lacks entries, while another one has them and is at worst slow.
-    #[inline]
-    pub fn is_outranked(&self, address: &Address, now: impl FnOnce() -> ProcessTick) -> bool {
-        address.lacks_entries() && !self.complete_addresses(now()).is_empty()
-    }
-
-    /// Reports the name of a client's bind to the servers at which reading one of the suffixes fails, so that they
-    /// learn whether clients use that suffix. Usually there is no such server, and then `now` is not called.
-    #[inline]
-    pub fn note_bind(&self, name: &[u8], now: impl Fn() -> ProcessTick) {
-        for target in self.list.iter().filter(|target| target.state.watches_suffixes()) {
-            for address in target.state.addresses.listed() {
-                target.observe(&address, Observation::Requested { name, now: now() });
-            }
-        }
+        address.plan().has_better
+            || (self.list.len() > 1 && !self.takes_new_clients(target) && self.iter().any(is_better))
     }
 
     /// Returns whether a session should keep or leave its connection on `route`.
     pub fn advice(&self, route: &Route, opened: ProcessTick, now: ProcessTick) -> Advice {
         let address = &route.address;
         match route.standing() {
-            Standing::Revoked => return Advice::CutOff,
+            Standing::Revoked => Advice::CutOff,
             Standing::Retired { since, finish_by: _ } => {
-                return Advice::at_removed_server(address.last_heard().max(since), &self.policy.health_check, now);
+                Advice::at_removed_server(address.last_heard().max(since), &self.policy.health_check, now)
             }
-            Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => {}
+            Standing::Current | Standing::Unlisted { .. } | Standing::Outdated => address.plan().advice(opened),
         }
-        if address.is_healthy() {
-            return Advice::Stay;
-        }
-        let last_heard = address.last_heard();
-        // Check whether this server is lost. If no complete server is left, new clients go to a server that seems to
-        // lack entries, although it may only hide them.
-        let is_lost = {
-            let health = address.health();
-            health.is_long_silent(last_heard, now) || health.has_lost_database(now)
-        };
-        let is_given_up = is_lost && self.complete_addresses(now).is_empty();
-        let is_another_healthy = self.has_serving_server()
-            || (is_given_up
-                && self.iter().any(|it| it.state.lacks_entries(now) && it.state.addresses.has_working_one()));
-        let situation = Situation { opened, last_heard, is_another_healthy, now };
-        address.health().advice(situation, &self.policy.health_check)
     }
 
-    /// Returns whether a session should test its idle connection to `address`, see `AddressHealth::begin_test`.
-    pub fn begin_test(&self, target: &Target, address: &Address, now: ProcessTick) -> bool {
-        // A test that times out costs its client the connection. Unless another server works, the client would stay on
-        // its connection anyway. So while the only server pauses, the test could only do harm.
-        let may_be_at_limit = address.needs_sign_of_life(now) && address.health().rejects_connections();
-        address.health().has_recent_failure()
-            && (self.has_serving_server() || may_be_at_limit)
-            && target.begin_test(address, &self.policy.health_check, now)
-    }
-
-    /// Returns true if some server is healthy and has not failed since it last answered.
-    ///
-    /// Healthy alone is not enough. When all servers pause together, one of them counts as down before the others. Its
-    /// clients would be disconnected in favour of servers that are just as silent.
-    fn has_serving_server(&self) -> bool {
-        let serves = |address: &Arc<Address>| address.is_healthy() && !address.health().has_recent_failure();
-        self.list.iter().filter(|target| target.state.is_healthy()).any(|target| {
-            let addresses = target.state.addresses.listed();
-            addresses.is_empty() || addresses.iter().any(serves)
-        })
-    }
-
-    /// Returns true if a server has neither failed nor lost a connection since it last answered.
+    /// Returns true if a server that may get clients has neither failed nor lost a connection since it last answered.
     pub fn has_untroubled_server(&self) -> bool {
-        let mut working = self.list.iter().filter(|target| !target.state.has_recent_failure());
-        working.any(|target| target.state.addresses.listed().iter().any(|address| !address.has_recent_failure()))
+        let is_untroubled = |it: &Arc<Address>| it.plan().tier != Tier::Skipped && !it.has_recent_failure();
+        self.iter().any(|target| !target.plan().has_failed && target.state.addresses.listed().iter().any(is_untroubled))
     }
 
     /// Returns whether any session may have a connection to a server that it should leave.
@@ -460,24 +349,25 @@ impl Targets {
         let has_some = |target: &Arc<Target>| {
             let mut used = target.state.addresses.all().into_iter().filter(|address| address.has_connections());
             used.any(|address| {
-                !address.is_healthy()
-                    || address.health().has_recent_failure()
+                !address.plan().is_healthy()
+                    || address.plan().reach != Reach::Answering
                     || (self.is_current(target) && self.has_better_than(target, &address))
             })
         };
         self.with_unlisted().any(has_some)
     }
 
-    pub fn has_healthy_server(&self) -> bool {
-        self.list.iter().any(|target| target.state.is_healthy() && target.state.addresses.may_be_healthy())
+    pub fn has_working_server(&self) -> bool {
+        self.iter().any(|target| target.plan().is_working())
     }
 
+    /// Returns true if every server that may get clients has failed since its last check.
     pub fn are_all_failing(&self) -> bool {
-        self.list.iter().all(|target| target.state.is_failing())
+        self.iter().map(|target| target.plan()).all(|plan| plan.has_failed || plan.tier == Tier::Skipped)
     }
 
     pub fn are_all_down(&self) -> bool {
-        self.list.iter().all(|target| !target.state.is_up())
+        self.iter().all(|target| !target.plan().is_up)
     }
 
     /// Returns the problem and its remedy if the servers, as last seen, do not all hold the same directory.
@@ -536,7 +426,7 @@ impl Targets {
         match self.check_mark.origin_of(search, peek) {
             None => false,
             Some(Origin::Own) => true,
-            Some(Origin::Other) => !self.list.is_empty() && self.list.iter().all(|target| target.state.leads_back()),
+            Some(Origin::Other) => !self.list.is_empty() && self.list.iter().all(|target| target.plan().leads_back),
         }
     }
 }

@@ -29,7 +29,7 @@ impl InquiryError {
         match self {
             Self::Connect(_) | Self::Read(ReadError::TakesNoBinds(_)) => true,
             // When accounts are read anonymously, no bind is sent that would reveal the outage.
-            Self::Read(ReadError::Exchange(_)) => !target.state.is_up(),
+            Self::Read(ReadError::Exchange(_)) => !target.plan().is_up,
             Self::Read(_) => false,
         }
     }

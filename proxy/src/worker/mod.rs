@@ -348,7 +348,7 @@ impl Worker {
         let mut limits = self.with_settings(|settings| settings.time_limits(clients, self.is_draining()));
         limits.has_connections_to_move |= self.shared.dialer.routes.has_retired();
         limits.has_hopeless_waits =
-            self.with_settings(|it| it.targets.are_all_failing() || !it.targets.has_healthy_server());
+            self.with_settings(|it| it.targets.are_all_failing() || !it.targets.has_working_server());
         self.sessions.sweep(now, &limits);
     }
 

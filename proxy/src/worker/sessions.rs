@@ -101,7 +101,6 @@ pub struct SessionHandle {
     /// Set while the session waits for a chance to move from a standby server that has rejected its write back to the
     /// primary.
     failing_back_since: Cell<Option<ProcessTick>>,
-    is_due_to_follow_server: Cell<bool>,
     oldest_extended: Cell<Option<ProcessTick>>,
     /// Deadline for the rest of a request that has arrived in part.
     rest_due: Cell<Option<ProcessTick>>,
@@ -143,10 +142,6 @@ impl SessionHandle {
         self.failing_back_since.set(self.failing_back_since.get().or(Some(now)));
     }
 
-    pub fn follow_server_at_next_sweep(&self) {
-        self.is_due_to_follow_server.set(true);
-    }
-
     pub fn stop_failing_back(&self) {
         self.failing_back_since.set(None);
     }
@@ -185,9 +180,6 @@ impl SessionHandle {
     /// Takes the command that was left for this session.
     pub fn take_command(&self) -> Option<Command> {
         let command = self.command.take()?;
-        if command == Command::FollowServer {
-            self.is_due_to_follow_server.set(false);
-        }
         Some(command)
     }
 
@@ -214,7 +206,6 @@ impl SessionTable {
             phase: Cell::new(Phase::Idle),
             has_own_connection: Cell::new(false),
             failing_back_since: Cell::new(None),
-            is_due_to_follow_server: Cell::new(false),
             oldest_extended: Cell::new(None),
             rest_due: Cell::new(None),
             command: Cell::new(None),
@@ -262,8 +253,7 @@ impl SessionTable {
             };
             let may_move = limits.has_connections_to_move && session.has_own_connection.get()
                 || limits.has_hopeless_waits && phase == Phase::Working
-                || session.failing_back_since.get().is_some()
-                || session.is_due_to_follow_server.get();
+                || session.failing_back_since.get().is_some();
             if let Some(command) = command.or(session.command.get()).or(may_move.then_some(Command::FollowServer)) {
                 session.tell(command);
             }

@@ -119,14 +119,13 @@ impl<W> BindCache<W> {
     /// guesses were never checked.
     pub(crate) fn usual_refusal(&self, name: &NameKey) -> Option<Arc<Verdict>> {
         let latest = self.shards.lock(name).entries.latest_answer(name);
-        latest.filter(|it| !it.is_unconfirmed()).or_else(|| self.general_refusal())
+        latest.or_else(|| self.general_refusal())
     }
 
     /// Returns an answer to an incorrect password that may be shown to any name. One user must not be told that a
     /// password has expired because another user's has.
     pub(crate) fn general_refusal(&self) -> Option<Arc<Verdict>> {
-        let is_general = |it: &Verdict| !it.tells_of_expiry() && !it.is_unconfirmed();
-        self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && is_general(it))
+        self.verdicts.lock().find(|it| self.classify(it) == VerdictClass::WrongPassword && !it.tells_of_expiry())
     }
 
     /// Returns false for an answer with code 49 that no rule matches.

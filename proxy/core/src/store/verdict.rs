@@ -17,8 +17,7 @@ const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229
 /// FreeIPA's answer to every password of an account that has no grace login left.
 const FREE_IPA_EXPIRED: &[u8] = b"Password is expired.\n";
 
-/// The control that marks an [unconfirmed](Verdict::unconfirmed) rejection. It is not critical, and its OID is derived
-/// from a UUID (ITU-T X.667).
+/// A control that marks some rejections in state files as unconfirmed. It is private, so clients must not get it.
 const UNCONFIRMED: &[u8] = b"\x30\x2E\x04\x2C2.25.191403262530815729647351790428153604117";
 
 /// success and saslBindInProgress (RFC 4511 section 4.1.9). They are never accepted from a peer, so that a faulty peer
@@ -110,21 +109,6 @@ impl Verdict {
         })
     }
 
-    /// Returns this rejection, marked as coming from a server that may lack the account. Like any cached rejection, it
-    /// keeps the password from reaching the directory, but no client is told that its password is incorrect. This
-    /// information is stored as an LDAP control, so it reaches the other members and the state file.
-    #[must_use]
-    pub fn unconfirmed(&self) -> Self {
-        let (before, after) = self.bytes.split_at(self.controls_end as usize);
-        let controls_end = narrow(before.len() + UNCONFIRMED.len());
-        Self { bytes: [before, UNCONFIRMED, after].concat().into(), controls_end, ..*self }
-    }
-
-    #[inline]
-    pub fn is_unconfirmed(&self) -> bool {
-        self.bytes[self.operation_end as usize..self.controls_end as usize].ends_with(UNCONFIRMED)
-    }
-
     /// Returns the answer without the bind name in its diagnosticMessage, if it is known to contain one.
     /// [`Self::write_response_to`] puts a name back.
     pub(super) fn without_name(&self) -> Option<Self> {
@@ -173,7 +157,14 @@ impl Verdict {
         if !verdict.is_refusal() {
             return Err(VerdictError::NoRefusal);
         }
-        if *verdict.bytes == *bytes { Ok(verdict) } else { Err(VerdictError::NotCanonical) }
+        if *verdict.bytes != *bytes {
+            return Err(VerdictError::NotCanonical);
+        }
+        let (before, after) = bytes.split_at(verdict.controls_end as usize);
+        Ok(match before[verdict.operation_end as usize..].ends_with(UNCONFIRMED) {
+            true => Self::from_octets(&[&before[..before.len() - UNCONFIRMED.len()], after].concat())?,
+            false => verdict,
+        })
     }
 
     /// Returns the operation and its response controls. [`Self::from_octets`] reads them.
@@ -465,10 +456,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_rejection_from_a_server_that_may_lack_the_account_keeps_that_flag_when_sent_to_peers() {
+    fn a_stored_unconfirmed_rejection_opens_as_a_plain_one() {
         let plain = Verdict::invalid_credentials();
-        let received = Verdict::from_octets(plain.unconfirmed().octets()).unwrap();
-        assert_eq!([plain.is_unconfirmed(), received.is_unconfirmed()], [false, true]);
-        assert_eq!((received.code(), received.diagnostic()), (plain.code(), plain.diagnostic()));
+        let stored =
+            b"\x61\x07\x0A\x01\x31\x04\x00\x04\x00\x30\x2E\x04\x2C2.25.191403262530815729647351790428153604117";
+        assert_eq!(Verdict::from_octets(stored).unwrap().octets(), plain.octets());
     }
 }

@@ -106,7 +106,7 @@ impl DirectoryLookup {
         };
         tokio::select! {
             biased;
-            () = silence => Err(if target.state.is_up() { LookupError::Silent } else { LookupError::Down }),
+            () = silence => Err(if target.plan().is_up { LookupError::Silent } else { LookupError::Down }),
             answer = request => Ok(answer?),
         }
     }
@@ -124,10 +124,10 @@ impl DirectoryLookup {
             return Err("add `directory` to the configuration so that bindproxy can read accounts".to_owned());
         };
         let permits = Permits::new(u32::MAX);
-        let mut servers: Vec<_> = self.targets.iter().filter(|target| target.state.is_up()).collect();
+        let mut servers: Vec<_> = self.targets.iter().filter(|target| target.plan().is_up).collect();
         // Healthy servers first. A replica that has lost its data still answers, but would tell the help desk that
         // Alice has no account and that nobody is locked.
-        servers.sort_by_cached_key(|target| !target.state.is_healthy());
+        servers.sort_by_cached_key(|target| target.plan().rank());
         for target in servers {
             let Some(permit) = permits.try_take() else { continue };
             // A process of Samba answers one request at a time, so the probe that tests whether the server responds may

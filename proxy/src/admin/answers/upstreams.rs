@@ -20,7 +20,7 @@ use crate::worker::settings::Settings;
 pub(super) fn report(upstream: &Endpoints) -> UpstreamReport {
     let servers = upstream.members().iter().map(|(target, rank)| EndpointReport {
         address: target.endpoint.to_string(),
-        up: target.state.is_up(),
+        up: target.plan().is_up,
         priority: rank.priority,
         weight: rank.weight,
         connections: target.state.capacity.permits.taken(),
@@ -104,7 +104,7 @@ fn accounts_with_gaps(targets: &Targets, target: &Target) -> Vec<String> {
 /// A server that is down is already reported in a separate line.
 fn unreadable_accounts(targets: &Targets, target: &Target) -> Option<String> {
     let access = targets.service_account.as_ref()?.public_access(&target.name)?;
-    if access.is_readable() || !target.state.is_up() {
+    if access.is_readable() || !target.plan().is_up {
         return None;
     }
     Some(format!(
@@ -144,7 +144,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Cir
     let lockout = Safety::worst(surveyed)
         .or_else(|| Safety::worst(servers.iter().map(|target| assess(Some(target), unread))))
         .unwrap_or_else(|| assess(None, unread));
-    let has_served = upstream.iter().any(|target| target.state.health().has_served());
+    let has_served = upstream.iter().any(|target| target.plan().has_served);
     let listed = upstream.iter().filter(|_| listing.is_some());
     UpstreamHealth {
         name: upstream.configured.name.clone(),
@@ -164,7 +164,7 @@ pub(super) fn health(targets: &Targets, upstream: &Endpoints, circumstances: Cir
 pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoints) {
     let (mut up, mut down) = (0, 0);
     for target in upstream.iter() {
-        if target.state.is_up() { up += 1 } else { down += 1 }
+        if target.plan().is_up { up += 1 } else { down += 1 }
     }
     let metrics = &upstream.metrics;
     metrics.up.set(i64::from(up > 0));
@@ -179,8 +179,8 @@ pub(super) fn set_gauges(shared: &Shared, targets: &Targets, upstream: &Endpoint
     ] {
         let mut degradations =
             upstream.iter().flat_map(|target| target.state.addresses.listed()).filter_map(|address| {
-                let health = address.health();
-                health.degradation().filter(|_| !health.is_down())
+                let plan = address.plan();
+                plan.diagnosis.as_ref().filter(|_| !plan.is_down).map(|diagnosis| diagnosis.degradation)
             });
         metrics.degraded(label).set(i64::from(degradations.any(|degradation| degradation.reason() == reason)));
     }

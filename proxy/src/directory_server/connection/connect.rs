@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::failover::Reach;
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::net::{TcpSocket, TcpStream, UnixStream};
@@ -17,6 +18,7 @@ use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::permits::Permit;
 use crate::directory_server::endpoint::route::Routes;
 use crate::directory_server::endpoint::{Target, TargetAddress, TargetTls};
+use crate::directory_server::planner::Planner;
 use crate::directory_server::reachability::Reachability;
 use crate::metrics::ConnectFailure;
 use crate::net::resolve::{RecheckingResolver, ResolveError};
@@ -101,13 +103,16 @@ pub enum Handshake {
 pub struct Dialer {
     resolver: Arc<RecheckingResolver>,
     pub routes: Routes,
-    pub reachability: Reachability,
+    pub reachability: Arc<Reachability>,
+    pub planner: Arc<Planner>,
     pub clock: Clock,
 }
 
 impl Dialer {
     pub fn new(clock: Clock) -> Self {
-        Self { resolver: Arc::default(), routes: Routes::default(), reachability: Reachability::default(), clock }
+        let reachability = Arc::<Reachability>::default();
+        let planner = Planner::new(clock, reachability.clone());
+        Self { resolver: Arc::default(), routes: Routes::default(), reachability, planner, clock }
     }
 
     /// Opens a connection to `target` within `limit`, trying all addresses of its host. On failure, `permit` (the right
@@ -165,7 +170,7 @@ impl Dialer {
         target: &Target,
         limit: Duration,
     ) -> Result<Vec<Arc<Address>>, ConnectError> {
-        let is_known = matches!(target.endpoint, TargetAddress::Name(..)) && target.state.addresses.has_working_one();
+        let is_known = matches!(target.endpoint, TargetAddress::Name(..)) && target.plan().has_working_address;
         self.addresses(target, if is_known { MAX_WAIT_FOR_KNOWN_NAME.min(limit / 2) } else { limit }).await
     }
 
@@ -320,7 +325,7 @@ impl Dialer {
 
 /// A resumed session shows no certificate, so it would hide one that has expired or is no longer trusted.
 fn may_resume(address: &Address, now: i64) -> bool {
-    !address.health().has_recent_failure() && address.certificate_expiry.lock().is_none_or(|end| now < end)
+    address.plan().reach == Reach::Answering && address.certificate_expiry.lock().is_none_or(|end| now < end)
 }
 
 /// Tries the addresses one after the other. Each gets its share of the remaining time, so that one unreachable address

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bindproxy_core::failover::Tier;
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
@@ -30,7 +31,7 @@ use super::endpoint::session_slots::SessionSlot;
 use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::frame::{self, FrameError, Peek};
-use crate::codec::{build, code, edit, extended, oid, op, result};
+use crate::codec::{code, edit, extended, oid, op, result};
 use crate::metrics::labels::PoolState;
 use crate::net::stream::Transport;
 
@@ -195,16 +196,15 @@ impl UpstreamConnection {
 
     /// Returns whether a new connection to the same server would go to a healthier one of its addresses.
     pub(crate) fn has_better_address(&self) -> bool {
-        let addresses = &self.target.state.addresses;
-        !self.address.is_healthy()
-            && (addresses.may_be_healthy()
-                || (self.address.lacks_entries() && !addresses.complete(self.clock.now()).is_empty()))
+        let tier = self.address.plan().tier;
+        tier != Tier::Healthy && self.target.plan().tier < tier
     }
 
     /// Returns whether the pool must not hand out the connection, because its server has a better address or TLS to its
     /// address now fails.
     fn has_bad_address(&self) -> bool {
-        self.has_better_address() || (!self.address.is_healthy() && self.address.health().is_untrusted())
+        let plan = self.address.plan();
+        !plan.is_healthy() && (plan.is_untrusted || self.has_better_address())
     }
 
     /// Returns whether the directory runs the next operation as anonymous.
@@ -278,13 +278,6 @@ impl UpstreamConnection {
             self.check_after_refusal(limit).await;
         }
         Ok(code)
-    }
-
-    /// Returns whether the identity of the connection can find this entry. No attribute is read.
-    pub(crate) async fn shows_entry(&mut self, dn: &str, limit: Duration) -> Result<bool, ExchangeError> {
-        let (request, mut is_found) = (build::base_search(OWN_MESSAGE_ID, dn, &["1.1"], 0), false);
-        self.search(&request, limit, |_| is_found = true).await?;
-        Ok(is_found)
     }
 
     /// Sends a search, gives each of its entries to `on_entry`, and returns the result code if it can be parsed. The
@@ -442,14 +435,22 @@ impl UpstreamConnection {
         Ok(answer.op == op::BIND_RESPONSE && result::code_of(&message, &answer) == Some(code::SUCCESS))
     }
 
-    /// Logs in the proxy's service account, and returns the result code with the whole answer.
-    pub(crate) async fn log_in(
+    /// Moves the connection out of a place that must keep one, and leaves a closed one there.
+    pub(crate) fn take(&mut self) -> Self {
+        let mut closed = Self::new(Transport::Taken, self.target.clone(), self.address.clone(), self.clock);
+        closed.taint();
+        closed.slot = self.slot.take();
+        std::mem::replace(self, closed)
+    }
+
+    /// Like [`Self::bind_answer`], for a login of the service account. Returns the result code with the whole answer.
+    pub(crate) async fn login_answer(
         &mut self,
+        pending: &mut PendingBind,
         bind: &Bind,
         service_account: ServiceAccountId,
-        limit: Duration,
     ) -> Result<(u32, Option<Verdict>), ExchangeError> {
-        let (answer, peek) = self.bind(bind, limit).await?;
+        let (answer, peek) = self.bind_answer(pending, bind).await?;
         let result = result::code_of(&answer, &peek).unwrap_or(code::PROTOCOL_ERROR);
         if result == code::SUCCESS && self.bound_as == BoundAs::Somebody {
             self.bound_as = BoundAs::ServiceAccount(service_account);

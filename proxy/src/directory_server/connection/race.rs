@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::failover::Tier;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
@@ -22,8 +23,8 @@ pub async fn first_success<T, E, Attempt: Future<Output = Result<T, E>>>(
     limit: Duration,
     attempt: impl Fn(Arc<Address>) -> Attempt,
 ) -> Result<T, Vec<E>> {
-    if addresses.iter().any(|address| address.is_healthy()) {
-        addresses.retain(|address| address.health().degradation().is_none());
+    if addresses.iter().any(|address| address.plan().is_healthy()) {
+        addresses.retain(|address| address.plan().tier <= Tier::Down);
     }
     let head_start = limit / u32::try_from(addresses.len().clamp(1, MAX_HEAD_STARTS)).unwrap_or(u32::MAX);
     let (mut waiting, mut running, mut errors) =

@@ -3,42 +3,33 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
+use arc_swap::{ArcSwap, Guard};
 use bindproxy_core::time::ProcessTick;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 
 use super::after_refusal::AfterRefusal;
 use super::distance::{Distance, SafeIdleTime};
 use crate::codec::bind::{Bind, Method};
-use crate::directory_server::health::address::AddressHealth;
-use crate::directory_server::health::degradation::Degradation;
-use crate::directory_server::health::outage::MAX_SERVER_PAUSE;
-use crate::directory_server::health::view::BindAnswer;
+use bindproxy_core::failover::view::BindAnswer;
+use bindproxy_core::failover::{AddressHealth, AddressPlan, Reach};
+use bindproxy_core::store::ProvisionalFailure;
 
 /// The resolution of `last_heard`. All workers update it, so writing it for every answer would make them contend for
 /// it.
 const LAST_HEARD_RESOLUTION_MILLISECONDS: u64 = 100;
-
-/// A request that is sent to a server after a long silence still gets this time for its answer.
-pub const MIN_WAIT_FOR_SILENT_SERVER: Duration = Duration::from_secs(1);
-/// The time within which an open connection is tested, to learn whether a server that accepts no new connections still
-/// serves its existing ones.
-const SIGN_OF_LIFE_TIME: Duration = Duration::from_secs(10);
 
 /// One address, as all workers see it.
 #[derive(Debug)]
 pub struct Address {
     /// `None` is a unix socket.
     pub socket: Option<SocketAddr>,
-    health: Mutex<AddressHealth>,
-    /// This and the following flags copy parts of the address's health state, so that a login can read them without
-    /// locking a mutex.
-    is_healthy: AtomicBool,
-    awaits_binds: AtomicBool,
-    /// True if a client's bind has ended in an error or a timeout since the address was last healthy.
-    has_failed_bind: AtomicBool,
+    pub(in crate::directory_server) health: Mutex<AddressHealth>,
+    pub(in crate::directory_server) plan: ArcSwap<AddressPlan>,
+    /// Locked by the health check in flight. True if the last one has found the port closed.
+    pub(crate) check_in_flight: tokio::sync::Mutex<bool>,
     /// The number of connections to this address that serve clients.
     connections: AtomicU32,
     /// When a connection that serves clients last received something.
@@ -87,9 +78,8 @@ impl Address {
         Arc::new(Self {
             socket,
             health: Mutex::default(),
-            is_healthy: AtomicBool::new(true),
-            awaits_binds: AtomicBool::new(false),
-            has_failed_bind: AtomicBool::new(false),
+            plan: ArcSwap::default(),
+            check_in_flight: false.into(),
             connections: AtomicU32::new(0),
             last_heard: AtomicU64::new(0),
             last_break: AtomicU64::new(0),
@@ -101,45 +91,13 @@ impl Address {
         })
     }
 
-    pub fn health(&self) -> impl std::ops::Deref<Target = AddressHealth> {
-        self.health.lock()
+    #[inline]
+    pub fn plan(&self) -> Guard<Arc<AddressPlan>> {
+        self.plan.load()
     }
 
-    /// See [`super::Target::observe`], which also keeps the state of the server current.
-    pub(super) fn update<R>(&self, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
-        let mut health: MutexGuard<'_, AddressHealth> = self.health.lock();
-        let result = change(&mut health);
-        self.is_healthy.store(health.is_healthy(), Ordering::Relaxed);
-        self.awaits_binds.store(health.awaits_binds(), Ordering::Relaxed);
-        self.has_failed_bind.fetch_and(!health.is_healthy(), Ordering::Relaxed);
-        result
-    }
-
-    pub fn is_healthy(&self) -> bool {
-        self.is_healthy.load(Ordering::Relaxed)
-    }
-
-    pub fn lacks_entries(&self) -> bool {
-        !self.is_healthy() && self.health().degradation().is_some_and(Degradation::lacks_entries)
-    }
-
-    /// Returns true if the server answers reads of its rootDSE, but not of its base entry.
-    pub fn is_stalled(&self) -> bool {
-        !self.is_healthy() && matches!(self.health().degradation(), Some(Degradation::BaseUnanswered(_)))
-    }
-
-    /// See [`AddressHealth::outranks_empty`].
-    pub fn outranks_empty(&self, now: ProcessTick) -> bool {
-        self.health().outranks_empty(self.last_heard(), now)
-    }
-
-    /// Returns true if a client's bind has ended in an error or a timeout since this address was last healthy.
-    pub fn has_failed_bind(&self) -> bool {
-        self.has_failed_bind.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn awaits_binds(&self) -> bool {
-        self.awaits_binds.load(Ordering::Relaxed)
+    pub fn note_provisional_failure(&self, failure: ProvisionalFailure) {
+        self.health.lock().note_provisional_failure(failure);
     }
 
     /// Asks the next health check to send a test bind below the same base as `bind`, unless the server has checked the
@@ -147,13 +105,8 @@ impl Address {
     /// odd name.
     pub fn note_suspicious_bind(&self, bind: &Bind, answer: BindAnswer) {
         if answer != BindAnswer::Checked && bind.method() == Method::Password {
-            self.note_failed_login();
             self.suspicious_bind.lock().get_or_insert_with(|| SuspiciousBind { name: bind.name().into(), answer });
         }
-    }
-
-    pub fn note_failed_login(&self) {
-        self.has_failed_bind.store(true, Ordering::Relaxed);
     }
 
     pub fn has_connections(&self) -> bool {
@@ -185,41 +138,12 @@ impl Address {
     /// Returns true if the address has failed, or if a connection has broken and no client has received anything from
     /// it since.
     pub(crate) fn has_recent_failure(&self) -> bool {
-        self.has_break_since(self.last_heard()) || self.health().has_recent_failure()
+        self.has_break_since(self.last_heard()) || self.plan().reach != Reach::Answering
     }
 
     /// Returns the time since a client or a health check last got an answer.
     pub fn silence(&self, now: ProcessTick) -> Duration {
-        now.since(self.last_heard().max(self.health().last_checked().unwrap_or_default()))
-    }
-
-    /// Returns true if the address refuses new connections, and serves no client on an open one either. A server at its
-    /// connection limit still serves open connections, and any client can bring a server to that limit.
-    fn is_gone(&self, now: ProcessTick) -> bool {
-        let is_silent = self.silence(now) >= MAX_SERVER_PAUSE;
-        let health = self.health();
-        let is_tested = health.failing_since().is_some_and(|since| now.since(since) >= SIGN_OF_LIFE_TIME);
-        let may_serve = self.has_connections() && !(is_silent && is_tested);
-        health.rejects_connections() && (!may_serve || health.is_untrusted())
-    }
-
-    /// Returns true if the server has left requests unanswered for longer than a temporary pause could explain. The
-    /// time since its last answer does not show that, because it may have had no requests.
-    pub fn has_outlasted_pause(&self, now: ProcessTick) -> bool {
-        let since = self.health().unanswered_since();
-        since.is_some_and(|since| now.since(since).min(self.silence(now)) >= MAX_SERVER_PAUSE)
-    }
-
-    /// Returns true if a request that was sent at `since` will get no answer.
-    pub fn has_lost_request(&self, since: ProcessTick, now: ProcessTick) -> bool {
-        let patience = if self.has_outlasted_pause(now) { MIN_WAIT_FOR_SILENT_SERVER } else { MAX_SERVER_PAUSE };
-        self.silence(now) >= MAX_SERVER_PAUSE && self.health().has_recent_failure() && now.since(since) >= patience
-    }
-
-    /// Returns true if the address will soon count as unreachable, unless an open connection shows that it still serves
-    /// its clients.
-    pub(crate) fn needs_sign_of_life(&self, now: ProcessTick) -> bool {
-        self.silence(now) + SIGN_OF_LIFE_TIME >= MAX_SERVER_PAUSE && self.health().has_recent_failure()
+        now.since(self.last_heard().max(self.plan().last_checked.unwrap_or_default()))
     }
 
     pub(crate) fn has_break_since(&self, time: ProcessTick) -> bool {
@@ -249,7 +173,7 @@ impl Addresses {
         }
         former.retain(|address| address.has_connections());
         let mut order = listed.clone();
-        order.sort_by_cached_key(|address| address.health().rank(address.socket == *preferred));
+        order.sort_by_cached_key(|address| address.plan().rank(address.socket == *preferred));
         order
     }
 
@@ -263,14 +187,8 @@ impl Addresses {
         self.0.lock().is_name_gone = true;
     }
 
-    /// Returns true if an address of the last lookup has worked, and has not failed since.
-    pub fn has_working_one(&self) -> bool {
-        let known = self.0.lock();
-        let works = |address: &Arc<Address>| {
-            let health = address.health();
-            !health.has_recent_failure() && health.has_answered(address.last_heard())
-        };
-        !known.is_name_gone && known.listed.iter().any(works)
+    pub(in crate::directory_server) fn is_resolvable(&self) -> bool {
+        !self.0.lock().is_name_gone
     }
 
     pub fn prefer(&self, address: &Address) {
@@ -286,11 +204,11 @@ impl Addresses {
         [&known.listed[..], &known.former].concat()
     }
 
-    /// Returns the addresses that have the directory's entries and are at worst slow. Binds go to them rather than to
-    /// an empty server.
-    pub fn complete(&self, now: ProcessTick) -> Vec<Arc<Address>> {
+    /// Like [`Self::all`], with whether the last DNS lookup has listed each.
+    pub(in crate::directory_server) fn with_listing(&self) -> Vec<(Arc<Address>, bool)> {
         let known = self.0.lock();
-        known.listed.iter().filter(|address| !known.is_name_gone && address.outranks_empty(now)).cloned().collect()
+        let all = known.listed.iter().map(|it| (it, true)).chain(known.former.iter().map(|it| (it, false)));
+        all.map(|(address, is_listed)| (address.clone(), is_listed)).collect()
     }
 
     pub fn have_connections(&self) -> bool {
@@ -304,39 +222,14 @@ impl Addresses {
         let same = known.listed.iter_mut().find(|address| address.socket == former.socket);
         same.map(|address| *address = former.clone()).is_some()
     }
-
-    /// Returns false if all addresses are down or degraded.
-    pub fn may_be_healthy(&self) -> bool {
-        let known = self.0.lock();
-        known.listed.is_empty() || known.listed.iter().any(|address| address.is_healthy())
-    }
-
-    /// Returns true if there are addresses, and none of them can serve a client.
-    pub(super) fn are_gone(&self, now: ProcessTick) -> bool {
-        let is_name_gone = self.0.lock().is_name_gone;
-        let is_gone = |it: &Arc<Address>| it.is_gone(now) || (is_name_gone && it.silence(now) >= MAX_SERVER_PAUSE);
-        let listed = self.listed();
-        !listed.is_empty() && listed.iter().all(is_gone)
-    }
-
-    /// Returns true if an attempt to connect would only make its client wait: all addresses are failing, and one has
-    /// been silent for longer than a temporary pause could explain. An address that refuses connections keeps nobody
-    /// waiting, so that alone is no reason to stop trying. The result is also true for a host name that has never
-    /// resolved.
-    pub(super) fn are_long_silent(&self, now: ProcessTick) -> bool {
-        let listed = self.listed();
-        let is_long_silent = |address: &Arc<Address>| address.health().is_long_silent(address.last_heard(), now);
-        listed.iter().all(|address| address.health().has_recent_failure())
-            && (listed.is_empty() || listed.iter().any(is_long_silent))
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::HealthCheck;
-    use crate::directory_server::health::address::Observation;
-    use crate::directory_server::health::outage::Failure;
+    use bindproxy_core::failover::Failure;
+    use bindproxy_core::failover::Observation;
 
     fn order(addresses: &Addresses, ports: &[u16]) -> Vec<u16> {
         let found: Vec<_> = ports.iter().map(|port| Some(SocketAddr::from(([127, 0, 0, 1], *port)))).collect();

@@ -25,6 +25,8 @@ pub(crate) mod suffixes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use arc_swap::Guard;
+use bindproxy_core::failover::{ServerPlan, State};
 use bindproxy_status::UpstreamReason;
 
 use self::answer_watch::AnswerWatch;
@@ -33,7 +35,6 @@ use self::own_identity::OwnIdentityProofs;
 use self::session_slots::HeldByClients;
 pub use self::state::TargetState;
 use super::affinity::UpstreamHash;
-use super::health::server::State;
 use crate::metrics::UpstreamMetrics;
 
 /// One server of an upstream, in one generation of the configuration.
@@ -60,6 +61,11 @@ pub struct Target {
 }
 
 impl Target {
+    #[inline]
+    pub fn plan(&self) -> Guard<Arc<ServerPlan>> {
+        self.state.plan.load()
+    }
+
     /// Returns true if its connections begin with TLS.
     pub fn is_ldaps(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.start_tls)
@@ -73,17 +79,17 @@ impl Target {
     /// Returns the last error, for the status page.
     pub fn last_error(&self) -> Option<String> {
         let held = self.exhausted();
-        let health = self.state.health();
-        match (health.state(), held) {
+        let plan = self.plan();
+        match (&plan.state, held) {
             (State::Degraded(diagnosis), _) => Some(diagnosis.to_string()),
             (State::Healthy, Some(held)) => Some(held.to_string()),
-            (State::Healthy | State::Down(_), _) => health.last_fault().map(|fault| fault.detail.clone()),
+            (State::Healthy | State::Down(_), _) => plan.last_fault.as_ref().map(|fault| fault.detail.clone()),
         }
     }
 
     /// Returns the state of the upstream and an explanation that API clients without a token may see.
     pub fn verdict(&self) -> (UpstreamReason, Option<String>) {
-        let state = self.state.health().state();
+        let state = self.plan().state.clone();
         match (state, self.exhausted()) {
             (State::Down(fault), _) => (fault.reason, Some(fault.public_text)),
             (State::Degraded(diagnosis), _) => (diagnosis.degradation.reason(), Some(diagnosis.to_string())),

@@ -1,9 +1,9 @@
 //! Updates a server's health state with what health checks and clients observe there, and logs the changes.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 
-use bindproxy_core::store::{ProvisionalFailures, Verdict};
+use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
 use bindproxy_status::UpstreamReason;
 
@@ -15,63 +15,38 @@ use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
 use crate::config::HealthCheck;
 use crate::directory_server::affinity::NameHash;
-use crate::directory_server::health::address::{AddressHealth, Observation};
-use crate::directory_server::health::availability::Transition;
-use crate::directory_server::health::server::Fault;
-use crate::directory_server::health::view::{BindAnswer, is_server_fault};
+use bindproxy_core::failover::Fault;
+use bindproxy_core::failover::Observation;
+use bindproxy_core::failover::availability::Transition;
+use bindproxy_core::failover::view::{BindAnswer, is_server_fault};
 
 impl Target {
     pub fn observe(&self, address: &Address, observation: Observation<'_>) {
-        self.update(address, |health| health.observe(observation));
+        address.health.lock().observe(observation);
+        self.replan();
     }
 
-    /// See `AddressHealth::begin_test`.
-    pub fn begin_test(&self, address: &Address, policy: &HealthCheck, now: ProcessTick) -> bool {
-        self.update(address, |health| health.begin_test(policy, now))
+    fn replan(&self) {
+        if let Some(planner) = self.state.planner.get().and_then(Weak::upgrade) {
+            planner.replan();
+        }
     }
 
-    /// See `AddressHealth::sweep`.
-    pub fn sweep(
-        &self,
-        address: &Address,
-        is_suspect: bool,
-        is_any_healthy: bool,
-        now: ProcessTick,
-    ) -> Option<ProvisionalFailures> {
-        self.update(address, |health| health.sweep(is_suspect, is_any_healthy, now))
+    /// Notes that a standby has refused a write that this server would have got.
+    pub fn note_write_refused_elsewhere(&self, now: ProcessTick) {
+        self.state.health.lock().write_refused_elsewhere(now);
+        self.replan();
     }
 
     /// Takes over an address of a `former` server, with its health. Returns false if this server has no such address.
     pub fn adopt(&self, former: &Self, address: &Arc<Address>) -> bool {
         let is_adopted =
             (address.socket.is_some() || former.endpoint == self.endpoint) && self.state.addresses.adopt(address);
-        if is_adopted {
-            let before = former.state.change_health(|health| health.clone());
-            self.state.change_health(|health| {
-                if former.endpoint == self.endpoint {
-                    *health = before;
-                } else {
-                    health.canary_logins = before.canary_logins;
-                }
-            });
-            self.update(address, |_| {});
+        if is_adopted && former.endpoint == self.endpoint {
+            let before = former.state.health.lock().clone();
+            *self.state.health.lock() = before;
         }
         is_adopted
-    }
-
-    fn update<R>(&self, address: &Address, change: impl FnOnce(&mut AddressHealth) -> R) -> R {
-        let (before, result, after) = address.update(|health| (health.diagnosis(), change(health), health.diagnosis()));
-        // The addresses are read under the server's lock, so that the later of two concurrent changes wins.
-        self.state.change_health(|health| {
-            health.update_from_addresses(self.state.addresses.listed().iter().map(|it| it.health()))
-        });
-        let (upstream, address) = (&*self.upstream, address.socket.map(tracing::field::display));
-        match after {
-            _ if after == before => {}
-            Some(diagnosis) => tracing::warn!(upstream, address, "other servers are preferred: {diagnosis}"),
-            None => tracing::info!(upstream, address, "upstream is no longer degraded"),
-        }
-        result
     }
 
     /// Notes the result of a client's bind.
@@ -87,22 +62,17 @@ impl Target {
                 self.has_answered.store(true, Ordering::Relaxed);
             }
         }
-        if address.awaits_binds() {
-            self.observe(address, Observation::BindAnswered { login: has_logged_in.then(|| bind.name()) });
+        if address.plan().awaits_binds {
+            self.observe(address, Observation::BindAnswered);
         }
     }
 
     /// Records the result of a request other than a bind. An error at a degraded server shows that the problem affects
     /// clients that are already connected, so that they should leave too.
-    pub fn request_answered(&self, address: &Address, result: u32, now: ProcessTick) {
-        if matches!(result, code::BUSY | code::UNAVAILABLE | code::OTHER)
-            || (result == code::REFERRAL && !address.is_healthy())
-        {
-            self.observe(address, Observation::SearchFailed { now });
-        }
+    pub fn request_answered(&self, address: &Address, result: u32) {
         let has_failed =
             matches!(result, code::NO_SUCH_OBJECT | code::OPERATIONS_ERROR | code::UNWILLING_TO_PERFORM | code::OTHER);
-        if (has_failed || is_server_fault(result)) && !address.is_healthy() {
+        if (has_failed || is_server_fault(result)) && address.plan().awaits_failed_request() {
             self.observe(address, Observation::RequestFailed);
         }
     }
@@ -136,7 +106,7 @@ impl Target {
     /// The result is ignored while the upstream leads back to this proxy. A connection from before the address changed
     /// may still reach the real directory, and its success would bring the upstream up although every new one loops.
     pub fn record_health(&self, outcome: Result<(), Option<Fault>>, policy: &HealthCheck) {
-        if !self.state.leads_back() {
+        if !self.plan().leads_back {
             self.record_check(outcome, policy);
         }
     }
@@ -153,7 +123,9 @@ impl Target {
             self.state.loop_guard.note_loop();
         }
         let error = outcome.as_ref().err().map(|fault| fault.detail.clone()).unwrap_or_default();
-        match self.state.change_health(|health| health.record(outcome, policy)) {
+        let transition = self.state.health.lock().record(outcome, policy);
+        self.replan();
+        match transition {
             Some(Transition::Up) => {
                 tracing::info!(upstream = %self.upstream, endpoint = %self.endpoint, "upstream is up again");
             }

@@ -11,7 +11,6 @@ use crate::config::{Loaded, Material, read_bounded};
 use crate::directory_server::endpoint::Target;
 use crate::server::coordinate_service_account;
 use crate::service_account::ServerChange;
-use crate::upstream::check::checker;
 use crate::upstream::check::refresh::Change;
 use crate::upstream::targets::Removal;
 use crate::upstream::{removed_servers, succession};
@@ -75,18 +74,13 @@ impl Reloader {
             }
             let next = present.with_targets(targets);
             self.activate(&next);
-            // Compare the servers again now. Otherwise, data seen only at a server that is no longer listed would count
-            // against the other servers until their next check.
-            checker::compare(&next.targets, None, self.shared.clock.now());
             self.shared.metrics.connections_limit(next.max_clients);
         }
     }
 
     fn activate(&self, next: &Arc<Settings>) {
+        next.targets.activate(&self.shared.dialer.planner);
         self.settings.store(next.clone());
-        for target in next.targets.with_unlisted() {
-            target.state.set_listed(next.targets.has_server_of(target));
-        }
         self.shared.order_all(&Order::UseSettings(next.clone()));
         let is_kept = |server: &str| next.targets.with_unlisted().any(|target| *target.name == *server);
         self.shared.gate.cache().retain_servers(is_kept);

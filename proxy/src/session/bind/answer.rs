@@ -16,7 +16,6 @@ pub(super) struct Answer {
     pub(super) upstream: Arc<str>,
     /// The server and address that rejected the bind. `None` for a success.
     pub(super) refused_at: Option<(Arc<Target>, Arc<Address>)>,
-    pub(super) account: Account,
     pub(super) has_policy_control: bool,
     /// The sequence number of this bind on its worker. A client shares only connections that logged in no earlier than
     /// it did.
@@ -28,14 +27,4 @@ impl Answer {
         let upstream = self.upstream.clone();
         self.verdict.take().map_or(Outcome::Fault, |verdict| Outcome::Verdict { verdict, upstream })
     }
-}
-
-/// What is known about the account at the server that has answered a bind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Account {
-    /// Nothing suggests that the server lacks the account.
-    Assumed,
-    /// The server may be only partly replicated, but it has shown that it has this account.
-    Shown,
-    InDoubt,
 }

@@ -61,7 +61,7 @@ impl BindExchange<'_> {
         let Some(Attachment::Own(own, _)) = self.session.link.attached() else { return false };
         own.is_clean()
             && match self.session.worker.pool.routing.address_to_avoid(self.request) {
-                Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().is_healthy(),
+                Some(avoided) => !Arc::ptr_eq(own.address(), &avoided) && own.address().plan().is_healthy(),
                 None => self.session.worker.pool.routing.is_right_server(own, self.need().name()),
             }
     }

@@ -8,8 +8,9 @@ use futures_util::future::poll_immediate;
 
 use crate::codec::bind::Bind;
 use crate::net::stream::Transport;
-use crate::upstream::routing::{Destination, Standing};
+use crate::upstream::routing::Destination;
 use crate::worker::Worker;
+use bindproxy_core::failover::Standing;
 
 /// A bind counts as slow after this time. It is the shortest `requestTimeoutSeconds`.
 pub(super) const SLOW_AFTER: Duration = Duration::from_secs(1);

@@ -19,13 +19,12 @@ use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
 use bindproxy_core::time::ProcessTick;
 
 use super::BindExchange;
-use super::answer::{Account, Answer};
+use super::answer::Answer;
 use super::forward::{Sent, UnansweredBind};
 use super::read_account::ReadNeed;
 use super::simple::SimpleBind;
 use crate::codec::code;
 use crate::directory_server::affinity::NameHash;
-use crate::directory_server::health::address::Observation;
 use crate::gate::{AccountGuard, Attempt, SlotGuard, SlotRequest, Ticket, await_equal, await_slot};
 use crate::refusal::Unanswered;
 use crate::service_account::obstacle_in;
@@ -103,7 +102,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                     self.exchange.session.note_bind_for_searches();
                     match self.exchange.send().await {
                         Ok((forwarded, Sent::Answered(message, peek))) => {
-                            let answer = self.exchange.receive(forwarded, message, &peek, false).await;
+                            let answer = self.exchange.receive(forwarded, message, &peek, false);
                             self.take_answer(answer)
                         }
                         Ok((forwarded, Sent::Slow(slow))) => {
@@ -118,15 +117,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                 }
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
-                    // Clients retry a bind that gets no answer. That is safe only if the failure is cached, so that the
-                    // retry does not reach the directory.
-                    let is_cached =
-                        outcome.would_be_refused.is_none() && outcome.answer.is_some_and(|(_, class)| class.is_wrong());
                     match self.answer.take() {
                         _ if !self.exchange.has_client => {}
-                        Some((answer, _)) if answer.account == Account::InDoubt && is_cached => {
-                            self.exchange.leave_unanswered(Unanswered::MayLackEntry)
-                        }
                         Some((answer, _)) => self.exchange.pass_answer(answer).await,
                         None => self.answer_error(FlowError::NoDirectory),
                     }
@@ -230,7 +222,6 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let Some((answer, _)) = &mut self.answer else { return };
         let (gate, name) = (&self.exchange.session.worker.shared.gate, self.attempt.flow.credential().name);
         if answer.refused_at.as_ref().is_some_and(|(_, address)| address.distance.has_slow_logins())
-            && answer.account != Account::InDoubt
             && (gate.record_key_without_read(name).account().is_some() || self.attempt.flow.has_no_account())
         {
             let client = &mut self.exchange.session.client;
@@ -309,7 +300,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// Reports a rejection that may be the server's fault and not the client's: the server did not show that it has the
     /// account, as an empty replica would not, or it rejected a password that was correct before.
     fn report_suspicious_refusal(&mut self) {
-        let Some((Answer { refused_at: Some((target, address)), account, .. }, _)) = &self.answer else { return };
+        let Some((Answer { refused_at: Some((target, address)), .. }, _)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
             // A server that has shown the entry and has accepted the service account belongs to this directory, and has
             // counted the failure. If each member dropped the cached failure when it removes the server, an old
@@ -325,8 +316,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             if !has_counted {
                 target.state.probation.note_failure(&failure);
             }
-            if !failure.shows_entry() && *account != Account::Shown {
-                target.observe(address, Observation::ProvisionalFailure(failure));
+            if !failure.shows_entry() {
+                address.note_provisional_failure(failure);
             }
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);

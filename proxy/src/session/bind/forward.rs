@@ -5,7 +5,7 @@ use std::pin::pin;
 use bindproxy_core::store::Verdict;
 
 use super::BindExchange;
-use super::answer::{Account, Answer};
+use super::answer::Answer;
 use super::deadline::{SLOW_AFTER, within};
 use super::slow::SlowBind;
 use crate::clock::Precise;
@@ -15,7 +15,7 @@ use crate::codec::{code, edit};
 use crate::directory_server::connection::{ExchangeError, PolicyControl};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
-use crate::upstream::pool::{Canary, CheckoutError, Need};
+use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::bind_report::AnsweredBind;
 use crate::upstream::shared::queue::Serial;
 
@@ -23,7 +23,6 @@ use crate::upstream::shared::queue::Serial;
 #[derive(Clone, Copy)]
 pub(super) struct Forwarded {
     serial: Serial,
-    canary: Option<Canary>,
     adds_password_policy: bool,
     policy: PolicyControl,
     started: Precise,
@@ -40,22 +39,15 @@ pub(super) struct UnansweredBind {
     pub(super) slow: Box<SlowBind>,
 }
 
-impl Forwarded {
-    /// Returns true if the bind was sent to test a server that looks empty.
-    pub(super) fn is_test(&self) -> bool {
-        self.canary.is_some()
-    }
-}
-
 impl BindExchange<'_> {
     /// Sends a bind whose result matters only to its client, and returns the answer.
     pub(super) async fn ask_directory(&mut self) -> Result<Answer, Unanswered> {
         let (forwarded, sent) = self.send().await?;
         match sent {
-            Sent::Answered(message, peek) => self.receive(forwarded, message, &peek, false).await,
+            Sent::Answered(message, peek) => self.receive(forwarded, message, &peek, false),
             Sent::Slow(mut slow) => {
                 let (message, peek) = Box::pin(self.wait_while_client_does(&mut slow, self.request)).await?;
-                self.receive(forwarded, message, &peek, slow.is_overdue()).await
+                self.receive(forwarded, message, &peek, slow.is_overdue())
             }
         }
     }
@@ -65,15 +57,7 @@ impl BindExchange<'_> {
         let bind = self.request;
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
-        // Boxed, because these rare steps would enlarge the future of every login.
-        let canary = if worker.pool.routing.has_server_that_looks_empty() {
-            Box::pin(self.session.link.attach_for_canary_login(&worker.pool, &self.session.operations, bind)).await
-        } else {
-            None
-        };
-        if canary.is_none() {
-            self.attach(Need::SimpleBind).await?;
-        }
+        self.attach(Need::SimpleBind).await?;
         if self.session.is_at_revoked_server() {
             self.session.link.drop_and_forget_server();
             return Err(Unanswered::ConnectionLost);
@@ -89,7 +73,7 @@ impl BindExchange<'_> {
         let policy = if adds && bind.lacks_password_policy() { PolicyControl::Added } else { PolicyControl::AsSent };
         let started = worker.shared.clock.precise();
         let sent = self.write(bind, policy, started).await?;
-        Ok((Forwarded { serial, canary, adds_password_policy: adds, policy, started }, sent))
+        Ok((Forwarded { serial, adds_password_policy: adds, policy, started }, sent))
     }
 
     /// Sends an anonymous bind as the connection's first bind, in place of the client's first one. This works even if
@@ -124,9 +108,9 @@ impl BindExchange<'_> {
     }
 
     /// Interprets the directory's answer, and reports it to the health of its server.
-    pub(super) async fn receive(
+    pub(super) fn receive(
         &mut self,
-        Forwarded { serial, canary, adds_password_policy, policy, started }: Forwarded,
+        Forwarded { serial, adds_password_policy, policy, started }: Forwarded,
         message: Vec<u8>,
         peek: &Peek,
         is_late: bool,
@@ -157,16 +141,8 @@ impl BindExchange<'_> {
             PolicyControl::AsSent => None,
         };
         let upstream = own.target().name.clone();
-        let may_lack_account = code == Some(code::INVALID_CREDENTIALS)
-            && (adds_password_policy || bind.asks_for_password_policy())
-            && own.address().health().may_be_partial_copy();
         let message = stripped.unwrap_or(message);
         let has_policy_control = verdict.as_ref().is_some_and(Verdict::has_password_policy_control);
-        let account = Account::Assumed;
-        let answer = Answer { message, verdict, upstream, refused_at, account, has_policy_control, serial };
-        if canary.is_some() || may_lack_account {
-            return Box::pin(self.examine(answer, canary)).await;
-        }
-        Ok(answer)
+        Ok(Answer { message, verdict, upstream, refused_at, has_policy_control, serial })
     }
 }

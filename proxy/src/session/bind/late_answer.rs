@@ -14,7 +14,7 @@ use crate::metrics::UpstreamResult;
 use crate::net::stream::Transport;
 use crate::refusal::Unanswered;
 use crate::session::Session;
-use crate::upstream::routing::Standing;
+use bindproxy_core::failover::Standing;
 
 impl FlowDriver<'_, '_> {
     /// Waits for the answer to a slow bind. Returns `None` if the client should wait no longer.
@@ -25,7 +25,7 @@ impl FlowDriver<'_, '_> {
         loop {
             let outlook = match self.exchange.wait_for(slow, request).await {
                 Waited::Answered(message, peek) => {
-                    let answer = self.exchange.receive(*forwarded, message, &peek, slow.is_overdue()).await;
+                    let answer = self.exchange.receive(*forwarded, message, &peek, slow.is_overdue());
                     return Some(self.take_answer(answer));
                 }
                 Waited::Lost => return Some(self.take_answer(Err(Unanswered::ConnectionLost))),
@@ -66,10 +66,6 @@ impl FlowDriver<'_, '_> {
         session.source = client.source;
         client.link.hand_over_bind(&mut session.link);
         exchange.leave_unanswered(Unanswered::TimedOut);
-        // A server that looks empty gets a bind only as a test, which a late answer has failed.
-        if bind.forwarded.is_test() {
-            return;
-        }
         let request = exchange.request;
         let request = Bind::new(request.octets(), request.message_id(), request.parsed().as_ref());
         let account_found_at = exchange.account_found_at.take();

@@ -8,7 +8,6 @@ mod connection;
 mod controls;
 mod deadline;
 mod decide;
-mod doubt;
 mod forward;
 mod late_answer;
 mod plan;
@@ -136,9 +135,6 @@ impl<'a> BindExchange<'a> {
     /// Answers with a response that the directory gave earlier, after the configured delay. `failed` says how the
     /// failure counts in the report about devices.
     async fn answer_locally(&mut self, verdict: &Arc<Verdict>, reason: RefusalReason, failed: Failed) {
-        if verdict.is_unconfirmed() {
-            return self.leave_unanswered(Unanswered::MayLackEntry);
-        }
         self.write_refusal(verdict).await;
         self.session.discard_record();
         let (worker, name) = (&self.session.worker, self.request.name());

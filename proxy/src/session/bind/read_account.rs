@@ -14,8 +14,6 @@ use crate::directory_server::connection::ExchangeError;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
-use crate::directory_server::health::degradation::Degradation;
-use crate::directory_server::health::view::BindAnswer;
 use crate::net::stream::Transport;
 use crate::refusal::Unanswered;
 use crate::service_account::{ReadError, ServiceAccount, is_patient};
@@ -24,6 +22,8 @@ use crate::upstream::attachment::Attachment;
 use crate::upstream::pool::probing_read::{FailedProbe, ProbedRead};
 use crate::upstream::pool::{CheckoutError, Need};
 use crate::upstream::routing::Destination;
+use bindproxy_core::failover::Degradation;
+use bindproxy_core::failover::view::BindAnswer;
 
 /// Time limit for a read that the bind can do without.
 const OPTIONAL_READ_TIMEOUT: Duration = Duration::from_millis(500);
@@ -195,12 +195,6 @@ impl BindExchange<'_> {
         };
         if refused_at.is_none() && !is_dedicated {
             self.leave_slower_connection();
-            // If the bind is to go to a standby that looks empty, as a last resort, read the account there too. With
-            // soft lockout, a read at the stalled server would keep the bind from ever reaching the standby.
-            let routing = &worker.pool.routing;
-            if let Some(standby) = routing.has_server_that_looks_empty().then(|| routing.last_resort(bind)).flatten() {
-                return Ok((standby.name.clone(), read_elsewhere(&standby, &self.session.client.transport).await));
-            }
         }
         // After a rejection, stay on the connection that carried the bind. That rejection may have marked the server as
         // degraded, and `attach` would then choose another server, which cannot say why the bind was rejected.
@@ -236,9 +230,6 @@ impl BindExchange<'_> {
             }
             Ok(Err(ReadError::Exchange(ExchangeError::Lost(_)))) => {
                 attached.address().note_suspicious_bind(bind, BindAnswer::DROPPED)
-            }
-            Ok(Err(ReadError::Exchange(ExchangeError::Timeout(_)))) if limit > OPTIONAL_READ_TIMEOUT => {
-                attached.address().note_failed_login()
             }
             Ok(_) | Err(_) => {}
         }

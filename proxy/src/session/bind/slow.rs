@@ -17,7 +17,8 @@ use crate::codec::frame::Peek;
 use crate::directory_server::connection::{ExchangeError, PendingBind};
 use crate::metrics::{Operation, UpstreamResult};
 use crate::refusal::Unanswered;
-use crate::upstream::routing::{Destination, Standing};
+use crate::upstream::routing::Destination;
+use bindproxy_core::failover::Standing;
 
 pub(super) struct SlowBind {
     pending: PendingBind,

@@ -90,9 +90,6 @@ impl UpstreamLink {
             self.attached = Some(dedicated.attach(worker, Need::Anonymous).await?);
             return Ok(());
         }
-        if self.attach_to_standby(worker, peek).await {
-            return Ok(());
-        }
         let mut attached = self.checkout_anonymous(worker, request, peek, class).await?;
         if let Attachment::Own(own, _) = &mut attached
             && !worker.pool.is_ready_for(own, peek.message_id).await

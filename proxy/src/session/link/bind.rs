@@ -15,14 +15,13 @@ use crate::directory_server::endpoint::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
 use crate::session::state::Operations;
 use crate::upstream::attachment::Attachment;
-use crate::upstream::pool::{Canary, CheckoutError, Need, Pool};
+use crate::upstream::pool::{CheckoutError, Need, Pool};
 use crate::upstream::shared::membership::Membership;
 use crate::worker::Worker;
 
 impl UpstreamLink {
     /// Attaches an upstream connection for a bind, when the session has no connection.
     pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
-        self.is_testing_standby = false;
         self.attached = Some(match &mut self.dedicated {
             Some(dedicated) => dedicated.attach(worker, need).await?,
             None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
@@ -43,33 +42,6 @@ impl UpstreamLink {
                 }
             }
         }
-    }
-
-    /// Attaches a connection to a primary server that appears to have no entries, if this bind was chosen to test
-    /// whether it really has none. Returns why the bind was chosen.
-    ///
-    /// A primary whose access rules hide its entries from the health check looks like an empty replica. It is skipped,
-    /// so no login could ever show that it has the data. The test is risked only with a client that needs to write, and
-    /// so cannot work at the standby anyway.
-    pub async fn attach_for_canary_login(
-        &mut self,
-        pool: &Pool,
-        operations: &Operations,
-        bind: &Bind,
-    ) -> Option<Canary> {
-        if !self.may_be_canary() {
-            return None;
-        }
-        let (own, canary) = pool.checkout_for_canary_login(bind).await?;
-        self.log_out_and_detach(pool, operations);
-        self.attached = Some(Attachment::Own(own, None));
-        Some(canary)
-    }
-
-    /// Returns whether this session's bind may be sent to a server that looks empty, to test that server. A client with
-    /// one connection for its whole life cannot change servers at a bind.
-    pub fn may_be_canary(&self) -> bool {
-        self.dedicated.is_none()
     }
 
     #[inline]

@@ -142,14 +142,6 @@ impl OwnConnection<'_> {
         pool.read_account(self.0, service_account, name, limit)
     }
 
-    pub async fn shows_account(&mut self, routing: &Routing, bind: &Bind) -> bool {
-        routing.shows_account(self.0, bind).await
-    }
-
-    pub async fn finish_canary_login(self, routing: &Routing, bind: &Bind, has_logged_in: bool) -> bool {
-        routing.finish_canary_login(self.0, bind, has_logged_in).await
-    }
-
     pub async fn test_failing_server_if_due(self, routing: &Routing) -> bool {
         routing.test_failing_server_if_due(self.0).await
     }

@@ -13,7 +13,6 @@ mod login;
 mod paging;
 mod release;
 mod requests;
-mod standby;
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -38,8 +37,6 @@ pub struct UpstreamLink {
     paging: Paging,
     /// True from the checkout of a connection until its first request is sent.
     is_just_attached: bool,
-    /// True if the connection was checked out so that a search can test whether a standby server has the data.
-    is_testing_standby: bool,
     /// True once the client has run a paged search, read its answers slowly, or needed a connection of its own. Such a
     /// client would delay others on a shared connection, so when connections run short, other sessions are asked to
     /// share first.
@@ -62,7 +59,6 @@ impl UpstreamLink {
             last_server: None,
             paging: Paging::default(),
             is_just_attached: false,
-            is_testing_standby: false,
             shares_last: false,
             has_written: false,
             client_has_bound: Cell::new(false),

@@ -10,8 +10,8 @@ use super::trial_bind::{TrialBind, is_within};
 use crate::codec::search::{Entry, Filter, Search};
 use crate::codec::{build, code};
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
-use crate::directory_server::health::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, is_server_fault};
 use crate::service_account::{CheckLogin, ServiceAccount};
+use bindproxy_core::failover::view::{BaseAnswer, Bases, BindAnswer, ServiceAccountView, View, is_server_fault};
 
 pub(super) const MAX_BASES: usize = 4;
 const CONTEXT_CSN: &str = "contextCSN";
@@ -71,14 +71,16 @@ impl Inspection<'_> {
             view.service_account = ServiceAccountView::Unanswered;
         }
         let Some(mut connection) = kept.take().or_else(|| fresh.take_if(|it| it.is_clean())) else { return };
+        let is_new_login = !connection.can_read(service_account.id());
         match service_account.log_in_for_check(&mut connection, self.limit).await {
             CheckLogin::Accepted => {
+                view.has_new_login = is_new_login;
                 view.service_account =
                     ServiceAccountView::LoggedIn(self.read_all(&mut connection, &self.bases()).await);
                 *kept = connection.is_clean().then_some(connection);
                 return;
             }
-            CheckLogin::NoAccount => view.service_account = ServiceAccountView::Missing,
+            CheckLogin::NoAccount { is_certain } => view.service_account = ServiceAccountView::Missing { is_certain },
             CheckLogin::Failed(code) if is_server_fault(code) => view.bind_answer = Some(BindAnswer::of(code)),
             CheckLogin::Failed(code::OPERATIONS_ERROR | code::OTHER) | CheckLogin::Unknown => {}
             CheckLogin::Failed(_) => view.service_account = ServiceAccountView::Unknown,

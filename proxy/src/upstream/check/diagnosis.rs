@@ -12,10 +12,10 @@ use crate::directory_server::connection::ExchangeError;
 use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::connection::implicit_login::OwnIdentityError;
 use crate::directory_server::endpoint::{Target, TargetAddress};
-use crate::directory_server::health::outage::Failure;
-use crate::directory_server::health::server::Fault;
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
+use bindproxy_core::failover::Failure;
+use bindproxy_core::failover::Fault;
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];

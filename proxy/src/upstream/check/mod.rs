@@ -1,12 +1,12 @@
 //! One health check: a read of the rootDSE, which shows whether the server works and which controls it supports. The
 //! request carries a marker, so that the proxy notices if it comes back to the proxy itself. The periodic check
-//! ([`checker`]) also reads the [`bases`].
+//! ([`round`], when the [`checker`] starts it) also reads the [`bases`].
 
 mod bases;
 pub(crate) mod checker;
 pub(crate) mod diagnosis;
-pub(crate) mod probe;
 pub(crate) mod refresh;
+mod round;
 pub(crate) mod trial_bind;
 
 use std::sync::Arc;
@@ -27,12 +27,12 @@ use crate::directory_server::connection::{ExchangeError, UpstreamConnection, rac
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::mark::CheckMark;
-use crate::directory_server::health::address::{AddressHealth, Observation};
-use crate::directory_server::health::outage::Failure;
-use crate::directory_server::health::view::View;
 use crate::metrics::ConnectFailure;
 use crate::service_account::ServiceAccount;
 use crate::tls::TlsFault;
+use bindproxy_core::failover::Failure;
+use bindproxy_core::failover::view::View;
+use bindproxy_core::failover::{AddressPlan, Observation, Source, Tier};
 
 const MESSAGE_ID: u32 = 1;
 const ROOT_ATTRIBUTES: &[&str] = &["supportedControl", "namingContexts", "defaultNamingContext", "isSynchronized"];
@@ -89,18 +89,18 @@ impl CheckError {
 
     /// Counts the error against its address. Logs it if that address goes down while the server may have other healthy
     /// ones.
-    fn note(&self, target: &Target, address: &Address, policy: &HealthCheck, now: ProcessTick) {
+    fn note(&self, target: &Target, address: &Address, source: Source, policy: &HealthCheck, now: ProcessTick) {
         let Some(failure) = self.failure() else { return };
-        let is_in_use = |health: &AddressHealth| health.has_worked() && !health.is_down();
-        let was_in_use = is_in_use(&address.health());
-        target.observe(address, Observation::Failed { failure, policy, now });
+        let is_in_use = |plan: &AddressPlan| plan.has_answered && !plan.is_down;
+        let was_in_use = is_in_use(&address.plan());
+        target.observe(address, Observation::Failed { failure, source, policy, now });
         if let Self::Connect(ConnectError::Timeout(waited) | ConnectError::Tls(TlsFault::Silent(waited)))
         | Self::Exchange(ExchangeError::Timeout(waited)) = self
         {
             target.observe(address, Observation::Unanswered { since: now.before(*waited) });
         }
-        let has_gone = was_in_use && !is_in_use(&address.health());
-        if has_gone && target.state.addresses.may_be_healthy() {
+        let has_gone = was_in_use && !is_in_use(&address.plan());
+        if has_gone && target.plan().is_healthy() {
             let (upstream, address) = (&*target.upstream, address.socket.map(tracing::field::display));
             tracing::warn!(upstream, address, error = self.to_string(), "one address of the upstream is down");
         }
@@ -131,9 +131,7 @@ pub async fn inspect(
     service_account: Option<&ServiceAccount>,
     limit: Duration,
 ) -> Result<(Option<Entry>, View), CheckError> {
-    // What this server shows is compared with what the servers in `present` show, so it must be read with the same
-    // rights.
-    let first_use = if present.iter().all(|it| it.has_own_identity) { FirstUse::Check } else { FirstUse::Anonymous };
+    let first_use = present.first_use_of_checks();
     let attempt = |address| read_root_at(dialer, target, address, &present.check_mark, first_use, limit);
     let found = race::first_success(dialer.addresses(target, limit).await?, limit, attempt).await;
     let (connection, root) = found.map_err(|errors| CheckError::most_informative(errors, limit))?;
@@ -254,8 +252,8 @@ pub async fn connect_for_client(
     let deadline = dialer.clock.now().after(limit);
     let addresses = dialer.addresses_for_client(target, limit).await?;
     let connect = |mut addresses: Vec<Arc<Address>>| {
-        if addresses.iter().any(|address| address.outranks_empty(dialer.clock.now())) {
-            addresses.retain(|address| !address.lacks_entries());
+        if addresses.iter().any(|address| address.plan().tier != Tier::Skipped) {
+            addresses.retain(|address| address.plan().tier != Tier::Skipped);
         }
         connect_to_one_of(addresses, dialer, target, targets, options, head_start, dialer.clock.now().until(deadline))
     };
@@ -290,7 +288,7 @@ pub async fn connect_to_one_of(
         let is_new_address =
             (policy.enabled || target.has_own_identity) && !target.state.loop_guard.has_answered_from(address.socket);
         let needs_proof =
-            is_new_address || options.needs_probe || target.state.has_recent_failure() || address.has_recent_failure();
+            is_new_address || options.needs_probe || target.plan().has_failed || address.has_recent_failure();
         if needs_proof {
             query_root(&mut connection, &targets.check_mark, left()).await?;
             connection = replace_if_spent(dialer, connection, left()).await?;
@@ -303,7 +301,9 @@ pub async fn connect_to_one_of(
         Ok(connection)
     };
     let attempt = async |address: Arc<Address>| {
-        open(&address).await.inspect_err(|error: &CheckError| error.note(target, &address, policy, dialer.clock.now()))
+        open(&address)
+            .await
+            .inspect_err(|error: &CheckError| error.note(target, &address, Source::Client, policy, dialer.clock.now()))
     };
     let opened = race::first_success(addresses, head_start.min(left()), &attempt).await;
     opened.map_err(|errors| CheckError::most_informative(errors, limit))

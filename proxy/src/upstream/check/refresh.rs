@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::task::JoinSet;
 
-use super::checker::Round;
+use super::round::{Pace, Round};
 use crate::config::HealthCheck;
 use crate::directory_server::connection::connect::Dialer;
 use crate::upstream::discover::endpoints::Endpoints;
@@ -58,8 +58,8 @@ async fn check(dialer: &Arc<Dialer>, targets: &Arc<Targets>, after: &Endpoints) 
     let mut checks = JoinSet::new();
     for target in after.iter() {
         // Without regular checks, a server that was listed before it had started would stay down.
-        if !targets.is_checked(target) || (!regular.enabled && !target.state.is_up()) {
-            checks.spawn(round.clone().check(target.clone()));
+        if !targets.is_checked(target) || (!regular.enabled && !target.plan().is_up) {
+            checks.spawn(round.clone().check(target.clone(), Pace::Regular));
         }
     }
     checks.join_all().await;

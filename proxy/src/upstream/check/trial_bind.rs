@@ -8,6 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::failover::Reach;
 use bindproxy_core::store::Verdict;
 use rand::RngExt as _;
 
@@ -20,8 +21,8 @@ use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::{Address, SuspiciousBind};
 use crate::directory_server::endpoint::permits::Permits;
-use crate::directory_server::health::view::{BaseAnswer, Bases, BindAnswer, View};
 use crate::upstream::targets::Targets;
+use bindproxy_core::failover::view::{BaseAnswer, Bases, BindAnswer};
 
 pub(super) struct TrialBind {
     /// The name in the client's bind, which says below which base to bind.
@@ -32,20 +33,20 @@ pub(super) struct TrialBind {
 }
 
 impl TrialBind {
-    /// Returns the trial bind that is due at `address`. `views` holds what the health checks have seen at all addresses
-    /// that answer.
-    pub(super) fn due(address: &Arc<Address>, views: &[(Arc<Address>, View)]) -> Option<Self> {
-        let others = || views.iter().filter(|(other, _)| !Arc::ptr_eq(other, address));
+    /// Returns the trial bind that is due at `address`. `all` has the addresses of all servers.
+    pub(super) fn due(address: &Arc<Address>, all: &[Arc<Address>]) -> Option<Self> {
+        let others =
+            || all.iter().filter(|other| !Arc::ptr_eq(other, address) && other.plan().reach == Reach::Answering);
         // Some directories answer every unknown name with an error, so an error counts only if another server answers
         // normally. Without another server, the trial would be repeated at every check and never prove anything.
-        if others().next().is_none() || address.health().errs_like_the_others() {
+        if others().next().is_none() || address.plan().errs_like_the_others {
             address.suspicious_bind.lock().take_if(|it| matches!(it.answer, BindAnswer::Errs(_)));
         }
         let name_at = |address: &Address| Some(address.suspicious_bind.lock().as_ref()?.name.clone());
         if let Some(name) = name_at(address) {
             return Some(Self { name, is_comparison: false });
         }
-        let name = others().filter(|(_, view)| view.errs_at_binds()).find_map(|(other, _)| name_at(other))?;
+        let name = others().filter(|other| other.plan().errs_at_binds).find_map(|other| name_at(other))?;
         Some(Self { name, is_comparison: true })
     }
 
@@ -119,14 +120,14 @@ async fn bind_below(connection: &mut UpstreamConnection, base: &str, limit: Dura
 /// Returns the base below which to bind.
 ///
 /// Only one client's bind name is kept. If that name lies outside all bases, skipping the trial bind would let a
-/// misconfigured client hide a server fault that affects other clients too. So the first base entry that could be read
-/// without a failure is used.
+/// misconfigured client hide a server fault that affects other clients too. So the first base is used then. A suffix
+/// whose base entry fails is left out, or it would make a server degraded whose other suffixes work.
 fn base_of(name: &[u8], bases: &[String], read: &Bases) -> Option<String> {
     if bases.is_empty() {
         return Some(String::from_utf8_lossy(name).split_once(',')?.1.to_owned());
     }
     let fails = |base: &str| read.iter().any(|it| it.0 == base.to_lowercase() && matches!(it.1, BaseAnswer::Fails(_)));
-    bases.iter().find(|base| is_within(name, base)).or_else(|| bases.iter().find(|base| !fails(base))).cloned()
+    bases.iter().filter(|base| !fails(base)).min_by_key(|base| !is_within(name, base)).cloned()
 }
 
 pub(super) fn is_within(name: &[u8], base: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bindproxy_core::failover::ServerPlan;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use thiserror::Error;
@@ -197,24 +198,17 @@ impl Endpoints {
     /// Returns the servers that stand for this upstream when its lockout policy is read and its state is reported:
     /// those that are up, or else the first.
     pub fn representatives(&self) -> Vec<&Arc<Target>> {
-        let up: Vec<_> = self.iter().filter(|target| target.state.is_up()).collect();
+        let up: Vec<_> = self.iter().filter(|target| target.plan().is_up).collect();
         if up.is_empty() { self.iter().take(1).collect() } else { up }
-    }
-
-    /// Returns whether `target` is usable, and no server of this upstream with a better priority is.
-    pub fn prefers(&self, target: &Arc<Target>, is_usable: fn(&TargetState) -> bool) -> bool {
-        let up = || self.members.iter().filter(|(member, _)| is_usable(&member.state));
-        let own = up().find(|(member, _)| Arc::ptr_eq(member, target));
-        own.is_some_and(|(_, own)| up().all(|(_, other)| own.tier() <= other.tier()))
     }
 
     /// Returns the values, such as priority and weight, that decide this upstream's place in the order in which
     /// upstreams are tried.
-    pub fn candidate(&self, is_usable: fn(&TargetState) -> bool) -> Candidate {
+    pub fn candidate(&self, is_usable: fn(&ServerPlan) -> bool) -> Candidate {
         Candidate {
             priority: self.configured.priority,
             weight: self.configured.weight,
-            up: self.iter().any(|target| is_usable(&target.state)),
+            up: self.iter().any(|target| is_usable(&target.plan())),
             connections: self.iter().map(|target| target.state.capacity.permits.taken()).sum(),
             hash: self.hash,
         }
@@ -225,12 +219,12 @@ impl Endpoints {
         &self,
         strategy: Strategy,
         name: Option<NameHash>,
-        is_usable: fn(&TargetState) -> bool,
+        is_usable: fn(&ServerPlan) -> bool,
     ) -> impl Iterator<Item = &Arc<Target>> {
         let candidate = |(target, rank): &(Arc<Target>, Rank)| Candidate {
             priority: rank.tier(),
             weight: rank.share(),
-            up: is_usable(&target.state),
+            up: is_usable(&target.plan()),
             connections: target.state.capacity.permits.taken(),
             hash: target.hash,
         };

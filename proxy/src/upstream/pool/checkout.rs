@@ -12,10 +12,11 @@ use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::probe::PROBE_TIMEOUT;
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
 use crate::directory_server::endpoint::Target;
-use crate::directory_server::endpoint::addresses::{Address, MIN_WAIT_FOR_SILENT_SERVER};
+use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::permits::{Grant, Permit};
 use crate::directory_server::endpoint::session_slots::SessionSlot;
 use crate::upstream::check::{self, CheckError, ConnectOptions};
+use bindproxy_core::failover::MIN_WAIT_FOR_SILENT_SERVER;
 
 /// How long a request waits for a free connection before an overdue bind loses its own.
 const MAX_PAUSE_BEFORE_CLOSING_BIND: Duration = Duration::from_millis(100);
@@ -165,7 +166,7 @@ impl Pool {
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Failure> {
         let in_vain = async {
-            let has_outlasted_pause = |address: &Arc<Address>| address.has_outlasted_pause(self.now());
+            let has_outlasted_pause = |address: &Arc<Address>| address.plan().has_outlasted_pause();
             loop {
                 tokio::time::sleep(MIN_WAIT_FOR_SILENT_SERVER).await;
                 if self.dialer.reachability.is_cut_off()
@@ -215,7 +216,7 @@ impl Pool {
         timeouts: ConnectTimeouts,
     ) -> Result<Option<SemaphorePermit<'t>>, Failure> {
         let state = &target.state;
-        if state.is_up() {
+        if target.plan().is_up {
             return Ok(None);
         }
         let (answers, permit) = (state.answer_count(), state.connects_while_down.acquire());

@@ -17,7 +17,7 @@ use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
 use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::endpoint::Target;
-use crate::upstream::targets::Tier;
+use bindproxy_core::failover::Tier;
 
 /// With less time left than this, no further server is tried. The attempt would most likely time out, and that would
 /// count against a server that has had no chance.
@@ -48,19 +48,23 @@ impl Pool {
             let checkout = Box::pin(self.checkout_with_slot(&server.0, need, queue_timeout, timeouts));
             Attempt { server, checkout, is_overdue: false }
         };
-        let mut waiting = servers.iter().peekable();
+        let mut tried = 0;
         let (mut running, mut full) = (Vec::new(), Vec::new());
         let mut skipped: Option<&RankedTarget> = None;
         loop {
-            let standby_wait = self.standby_wait(&running, waiting.peek().copied(), timeouts);
+            // Whether a server is still skipped depends on how the attempts at the others have ended.
+            let mut waiting = servers.iter().enumerate().skip(tried);
+            let next =
+                waiting.find(|(_, (target, tier))| *tier != Tier::Skipped || target.plan().tier != Tier::Skipped);
+            let standby_wait = self.standby_wait(&running, next.map(|(_, server)| server), timeouts);
             if standby_wait.is_none() && running.iter().all(|attempt| attempt.is_overdue) {
-                let is_next = |(_, tier): &&RankedTarget| {
+                let is_due = |(_, (_, tier)): &(usize, &RankedTarget)| {
                     may_begin(*tier, need, running.iter().map(|attempt| attempt.server), &full)
-                        && (*tier != Tier::Empty || self.routing.targets().complete_addresses(self.now()).is_empty())
                         && timeouts.left(self.now()) >= MIN_ATTEMPT_TIME
                 };
-                match waiting.next_if(is_next) {
-                    Some(next) => {
+                match next.filter(is_due) {
+                    Some((place, next)) => {
+                        tried = place + 1;
                         if let Some((from, _)) = skipped.take().filter(|(from, _)| from.upstream != next.0.upstream) {
                             self.metrics.failover(&from.upstream, &next.0.upstream);
                         }
@@ -79,7 +83,7 @@ impl Pool {
             }
             let limit = standby_wait.map_or(timeouts.head_start, |wait| wait.min(timeouts.head_start));
             match tokio::time::timeout(limit, next_result(&mut running)).await {
-                Ok((server, Ok(connection))) if self.is_outranked(&connection) => skipped = Some(server),
+                Ok((server, Ok(connection))) if is_skipped(&connection) => skipped = Some(server),
                 Ok((_, Ok(connection))) => {
                     let overtaken = running.iter().filter(|other| other.is_overdue);
                     overtaken.for_each(|late| self.routing.record_overdue(&late.server.0, timeouts.head_start));
@@ -93,14 +97,6 @@ impl Pool {
                 }
             }
         }
-    }
-
-    /// Returns whether the connection leads to a server address that lacks entries while a better one exists. The order
-    /// of the servers is decided before a wait of up to several seconds, when it is not yet known which address will
-    /// answer. So only the connection itself shows whether it leads to an empty server.
-    #[inline]
-    pub(super) fn is_outranked(&self, connection: &UpstreamConnection) -> bool {
-        self.routing.borrow_targets().is_outranked(&connection.address, || self.now())
     }
 
     /// Returns how much longer `next` must wait, if it is a standby and a server of the best priority may still answer.
@@ -141,6 +137,13 @@ impl Pool {
     }
 }
 
+/// Returns whether the connection leads to an address that gets no clients. The order of the servers is decided before a
+/// wait of up to several seconds, when it is not yet known which address will answer.
+#[inline]
+pub(super) fn is_skipped(connection: &UpstreamConnection) -> bool {
+    connection.address.plan().tier == Tier::Skipped
+}
+
 /// Returns whether a server of this health tier may be tried, now that the `overdue` servers have not answered in the
 /// time that they had to themselves.
 fn may_begin<'s>(
@@ -155,7 +158,7 @@ fn may_begin<'s>(
     let waits_for_full_one = full.iter().any(|(_, other)| need.name().is_some() || *other < tier);
     // A degraded server is not tried while a better one may still answer. If the primary pauses, an empty replica would
     // win the race and reject a correct password with 49. That is worse than waiting.
-    let waits_for_overdue_one = tier >= Tier::Degraded && overdue.any(|(_, other)| *other < tier);
+    let waits_for_overdue_one = tier > Tier::Down && overdue.any(|(_, other)| *other < tier);
     !waits_for_full_one && !waits_for_overdue_one
 }
 

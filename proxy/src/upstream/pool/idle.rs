@@ -12,8 +12,8 @@ use crate::directory_server::connection::probe::PROBE_TIMEOUT;
 use crate::directory_server::connection::{PROBE_AFTER_IDLE, UpstreamConnection};
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::permits::{Grant, Handover};
-use crate::directory_server::health::address::Observation;
 use crate::net::stream::Liveness;
+use bindproxy_core::failover::Observation;
 
 /// How long a connection is kept for the next login before it is closed, if its session has switched to shared
 /// connections and no longer needs it.
@@ -63,8 +63,8 @@ impl Pool {
         // at its connection limit serves existing connections and refuses new ones. If it counted as up again, new
         // clients would be sent there. So the answer counts only if there are no health checks to notice a recovery, or
         // no healthy server to use.
-        let counts = || !targets.policy.health_check.enabled || !targets.has_healthy_server();
-        if !connection.target.state.is_up() && connection.idle_for(now) < PROBE_AFTER_IDLE && counts() {
+        let counts = || !targets.policy.health_check.enabled || !targets.has_working_server();
+        if !connection.target.plan().is_up && connection.idle_for(now) < PROBE_AFTER_IDLE && counts() {
             connection.target.observe(&connection.address, Observation::Answered);
             connection.target.record_health(Ok(()), &targets.policy.health_check);
         }
@@ -141,7 +141,7 @@ impl Pool {
             return;
         }
         for target in targets.iter() {
-            let choose = |idle: &[UpstreamConnection]| idle.iter().rposition(|it| it.address.needs_sign_of_life(now));
+            let choose = |idle: &[UpstreamConnection]| idle.iter().rposition(|it| it.address.plan().needs_sign_of_life);
             let Some(mut connection) = self.take_chosen(target, now, choose) else { continue };
             let pool = self.clone();
             tokio::task::spawn_local(async move {

@@ -4,7 +4,6 @@
 //! them, and `idle` takes it back. Every open connection needs a *permit*. A connection that a client keeps after its
 //! bind also needs a *slot*. There are fewer slots than permits, and the remaining connections are reserved for binds.
 
-mod canary;
 mod checkout;
 mod failover;
 mod idle;
@@ -22,11 +21,10 @@ use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
-pub use self::canary::Canary;
 use self::checkout::ConnectTimeouts;
 use super::check::ConnectOptions;
 use super::routing::Routing;
-use super::targets::{Targets, Tier};
+use super::targets::Targets;
 use crate::codec::bind::Bind;
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::UpstreamConnection;
@@ -35,8 +33,8 @@ use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::connection::implicit_login::FirstUse;
 use crate::directory_server::endpoint::session_slots::{HeldByClients, SlotKind};
 use crate::directory_server::endpoint::{Target, TargetState};
-use crate::directory_server::health::outage::MAX_SERVER_PAUSE;
 use crate::metrics::Metrics;
+use bindproxy_core::failover::{MAX_SERVER_PAUSE, Tier};
 
 /// The purpose for which a session wants a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,9 +247,10 @@ impl Pool {
         let connect_timeout = current.policy.connect_timeout_seconds.duration();
         let deadline = now.after(connect_timeout);
         let left = || self.now().until(deadline);
-        let mut servers = current.in_order(need.name(), now);
-        let is_last = |(target, _): &(Arc<Target>, Tier)| {
-            last.is_some_and(|last| std::ptr::eq(last, &*target.state) && last.is_healthy())
+        let mut servers = current.in_order(need.name());
+        let is_last = |(target, tier): &(Arc<Target>, Tier)| {
+            last.is_some_and(|last| std::ptr::eq(last, &*target.state))
+                && *tier == Tier::Healthy
                 && current.takes_new_clients(target)
         };
         if need.name().is_none()
@@ -278,7 +277,7 @@ impl Pool {
                 // must not fail because others stay connected.
                 for target in &full {
                     if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await
-                        && !self.is_outranked(&connection)
+                        && !failover::is_skipped(&connection)
                     {
                         return Ok(connection);
                     }
@@ -293,7 +292,7 @@ impl Pool {
             }
         };
         let checked_out =
-            checked_out.and_then(|it| if self.is_outranked(&it) { Err(Failure::Unreachable) } else { Ok(it) });
+            checked_out.and_then(|it| if failover::is_skipped(&it) { Err(Failure::Unreachable) } else { Ok(it) });
         checked_out.map_err(|failure| match failure {
             Failure::Full => {
                 self.metrics.pool_queue().timeouts.inc();

@@ -163,7 +163,7 @@ impl Pool {
     }
 
     fn may_add_reader(&self, target: &Target, service_account: &ServiceAccount) -> bool {
-        target.state.is_healthy() && service_account.can_read_at(&target.name) && self.queued() == 0
+        target.plan().is_working() && service_account.can_read_at(&target.name) && self.queued() == 0
     }
 
     async fn log_service_account_in(&self, target: &Arc<Target>, service_account: &ServiceAccount) -> Option<()> {

@@ -10,14 +10,14 @@ use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::upstream::check;
 use crate::upstream::routing::redispatch::is_alternative;
-use crate::upstream::targets::Tier;
+use bindproxy_core::failover::Tier;
 
 impl Pool {
     /// Checks out a connection to the best healthy address other than `avoided`.
     pub async fn checkout_avoiding(&self, avoided: &Arc<Address>, need: Need) -> Option<Box<ExclusiveConnection>> {
         let (targets, now) = (self.routing.targets(), self.now());
         let timeouts = ConnectTimeouts::of(targets.policy.connect_timeout_seconds.duration(), now);
-        for (target, _) in targets.in_order(need.name(), now).iter().filter(|(_, tier)| *tier == Tier::Healthy) {
+        for (target, _) in targets.in_order(need.name()).iter().filter(|(_, tier)| *tier == Tier::Healthy) {
             let listed = target.state.addresses.listed();
             let checked_out = if listed.iter().any(|address| Arc::ptr_eq(address, avoided)) {
                 let others = listed.into_iter().filter(|address| is_alternative(address, avoided)).collect();

@@ -12,12 +12,12 @@ use crate::codec::code;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::{Address, SuspiciousBind};
-use crate::directory_server::health::address::Observation;
-use crate::directory_server::health::degradation::{Degradation, Diagnosis};
-use crate::directory_server::health::failed_logins::lacks_logon_server;
-use crate::directory_server::health::outage::Failure;
-use crate::directory_server::health::view::BindAnswer;
 use crate::upstream::check::diagnosis::silence;
+use bindproxy_core::failover::Observation;
+use bindproxy_core::failover::lacks_logon_server;
+use bindproxy_core::failover::view::BindAnswer;
+use bindproxy_core::failover::{Degradation, Diagnosis};
+use bindproxy_core::failover::{Failure, Reach, Source};
 
 /// A bind that the directory has answered.
 pub struct AnsweredBind<'a> {
@@ -38,7 +38,6 @@ impl Routing {
         has_rule: impl FnOnce(&Verdict) -> bool,
     ) {
         let (target, address, bind) = (own.target(), own.address(), outcome.bind);
-        self.targets.borrow().note_bind(bind.name(), || self.now());
         let verdict = outcome.verdict;
         let result = verdict.map(Verdict::code);
         target.bind_answered(address, bind, result);
@@ -65,13 +64,15 @@ impl Routing {
         let (target, address) = (own.target(), own.address());
         let (targets, now) = (self.targets(), self.now());
         let policy = &targets.policy.health_check;
-        targets.note_bind(bind.name(), || now);
         address.note_suspicious_bind(bind, BindAnswer::none_within(limit));
         // A timeout counts toward an outage only if the server has answered nothing else meanwhile. Otherwise three
         // people who do not confirm their second factor would take down a server that is serving everybody else.
         if target.state.answer_count() == answers_before {
             target.record_health(Err(Some(silence(limit))), policy);
-            target.observe(address, Observation::Failed { failure: Failure::Timeout, policy, now });
+            target.observe(
+                address,
+                Observation::Failed { failure: Failure::Timeout, source: Source::Client, policy, now },
+            );
             target.observe(address, Observation::Unanswered { since: now.before(limit) });
         }
         target.observe(address, Observation::BindTimedOut { login: hash_of(bind), limit, policy, now });
@@ -102,7 +103,7 @@ impl Routing {
         let targets = self.targets();
         let policy = &targets.policy.health_check;
         // Without health checks, nothing else would end the outage that the bind's timeout has begun.
-        if !policy.enabled && address.health().unanswered_since().is_some() {
+        if !policy.enabled && matches!(address.plan().reach, Reach::Paused | Reach::Silent) {
             target.observe(address, Observation::Answered);
             target.record_health(Ok(()), policy);
         }
@@ -111,7 +112,7 @@ impl Routing {
             return false;
         }
         let is_timeout =
-            |it: &mut SuspiciousBind| matches!(it.answer, BindAnswer::Fails(Degradation::BindsUnanswered(_)));
+            |it: &mut SuspiciousBind| matches!(it.answer, BindAnswer::Errs(Degradation::BindsUnanswered(_)));
         address.suspicious_bind.lock().take_if(is_timeout);
         true
     }
@@ -119,7 +120,6 @@ impl Routing {
     /// Notes that the connection has broken under a bind.
     #[cold]
     pub fn report_lost_bind(&self, own: &ExclusiveConnection, bind: &Bind) {
-        self.targets.borrow().note_bind(bind.name(), || self.now());
         own.address().note_suspicious_bind(bind, BindAnswer::DROPPED);
         own.address().note_broken_connection(self.now());
     }
@@ -128,18 +128,20 @@ impl Routing {
     /// with, nothing else would report the problem.
     #[cold]
     fn report_no_logon_server(&self, target: &Target, address: &Address, bind: &Bind) {
-        let was_watched = target.state.watches_logins();
+        let was_watched = target.plan().watches_logins;
         target.observe(address, Observation::NoLogonServer { login: hash_of(bind), now: self.now() });
-        if !was_watched && target.state.watches_logins() {
+        if !was_watched && target.plan().watches_logins {
             tracing::warn!(upstream = %target.upstream, "logins fail: {}", Diagnosis::from(Degradation::NoLogonServer));
         }
     }
 
     fn tell_others(&self, address: &Arc<Address>, bind: &Bind, is_accepted: bool) {
         let (login, now) = (hash_of(bind), self.now());
-        for target in self.targets().iter().filter(|target| target.state.watches_logins()) {
+        for target in self.targets().iter().filter(|target| target.plan().watches_logins) {
             for other in target.state.addresses.listed().iter().filter(|other| !Arc::ptr_eq(other, address)) {
-                target.observe(other, Observation::LoginElsewhere { login, is_accepted, now });
+                if !is_accepted || other.plan().redispatched.contains(&login) {
+                    target.observe(other, Observation::LoginElsewhere { login, is_accepted, now });
+                }
             }
         }
     }

@@ -2,9 +2,7 @@
 //! no connection.
 
 pub(crate) mod bind_report;
-mod canary_login;
 pub(super) mod redispatch;
-mod slow_server;
 
 use std::cell::{Ref, RefCell};
 use std::sync::Arc;
@@ -12,21 +10,38 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-pub use self::slow_server::{Destination, Standing};
+use self::redispatch::hash_of;
 use super::check::CheckError;
 use super::check::diagnosis::diagnose;
 use super::removed_servers;
 use super::targets::{Removal, Targets};
 use crate::clock::Clock;
+use crate::codec::bind::Bind;
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::connect::ConnectError;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::endpoint::Target;
+use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::route::Route;
-use crate::directory_server::health::address::Observation;
-use crate::directory_server::health::advice::Advice;
-use crate::directory_server::health::outage::Failure;
-use crate::directory_server::health::view::is_server_fault;
+use bindproxy_core::failover::Advice;
+use bindproxy_core::failover::Observation;
+use bindproxy_core::failover::view::is_server_fault;
+use bindproxy_core::failover::{Failure, Source, Standing, Tier};
+
+/// The server of a connection. Unlike the connection, it can be examined while an exchange is in progress.
+pub struct Destination {
+    pub target: Arc<Target>,
+    address: Arc<Address>,
+    route: Option<Arc<Route>>,
+    opened: ProcessTick,
+}
+
+impl Destination {
+    pub fn of(own: &ExclusiveConnection) -> Self {
+        let (target, address) = (own.target().clone(), own.address().clone());
+        Self { target, address, route: own.connection.route.clone(), opened: own.connection.opened }
+    }
+}
 
 /// The servers of the active configuration, as one worker sees them.
 pub struct Routing {
@@ -63,10 +78,10 @@ impl Routing {
     /// has. `name` is set if the strategy ties the bind to one server.
     pub fn is_right_server(&self, own: &ExclusiveConnection, name: Option<NameHash>) -> bool {
         let (targets, attached) = (self.targets.borrow(), own.target());
-        if targets.is_outranked(own.address(), || self.now()) {
+        let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
+        if own.address().plan().tier == Tier::Skipped {
             return false;
         }
-        let Some(name) = name else { return targets.has_server_of(attached) && !self.has_better_than(own) };
         // Compare the servers by their state objects. A reload may replace a server's `Target`, but keeps its state.
         match targets.upstream_of(name) {
             Some(target) => Arc::ptr_eq(&target.state, &attached.state) && !own.connection.has_better_address(),
@@ -86,6 +101,22 @@ impl Routing {
         self.targets.borrow().advice(route, own.connection.opened, self.now())
     }
 
+    /// Returns the standing of `destination` for `bind`, which has waited for it since `since`.
+    pub fn standing_of(&self, destination: &Destination, bind: &Bind, since: ProcessTick) -> Standing {
+        let (Destination { target, address, route, opened }, now) = (destination, self.now());
+        if route.as_ref().is_some_and(|route| self.targets.borrow().advice(route, *opened, now) == Advice::CutOff) {
+            return Standing::GivenUp;
+        }
+        address.plan().standing(&target.plan(), hash_of(bind), now.since(since))
+    }
+
+    /// Notes that a standby has refused a write, so that a primary that is down is checked more often.
+    pub fn report_refused_write(&self) {
+        for primary in self.targets().iter().filter(|target| !target.plan().is_standby && !target.plan().is_up) {
+            primary.note_write_refused_elsewhere(self.now());
+        }
+    }
+
     /// Returns true if `bindproxy reload --force` has removed the server of a connection. A connection that was being
     /// opened at that moment is not yet recorded as removed, so the configuration decides.
     #[inline]
@@ -98,11 +129,11 @@ impl Routing {
     /// server that is merely at its limit of connections passes, and keeps its clients. Returns false if the connection
     /// is lost.
     pub async fn test_failing_server_if_due(&self, own: &mut ExclusiveConnection) -> bool {
-        let targets = self.targets();
-        if !targets.begin_test(own.target(), own.address(), self.now()) {
+        if !own.address().plan().is_test_due {
             return true;
         }
-        let result = own.connection.read_root(targets.policy.connect_timeout_seconds.duration()).await;
+        own.target().observe(own.address(), Observation::BeganTest { now: self.now() });
+        let result = own.connection.read_root(self.targets().policy.connect_timeout_seconds.duration()).await;
         if matches!(result, Ok(Some(code)) if !is_server_fault(code)) {
             own.target().observe(own.address(), Observation::PassedTest { now: self.now() });
         }
@@ -125,8 +156,8 @@ impl Routing {
         let (targets, now) = (self.targets(), self.now());
         let (failure, policy) = (Failure::Timeout, &targets.policy.health_check);
         // The attempt has not tried the degraded addresses, so it says nothing about them.
-        for address in target.state.addresses.listed().iter().filter(|it| it.health().degradation().is_none()) {
-            target.observe(address, Observation::Failed { failure, policy, now });
+        for address in target.state.addresses.listed().iter().filter(|it| it.plan().tier <= Tier::Down) {
+            target.observe(address, Observation::Failed { failure, source: Source::Client, policy, now });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Sends a login that has failed at one server to another, to find out whether the server or the password was at fault.
 //!
 //! The proxy never repeats a bind, because the directory might count it twice. So the redispatch happens when the
-//! client itself sends the same name and password again. The rules are in [`crate::directory_server::health::failed_logins`].
+//! client itself sends the same name and password again. The rules are in [`bindproxy_core::failover`].
 
 use std::sync::{Arc, LazyLock};
 
@@ -12,13 +12,13 @@ use super::Routing;
 use crate::codec::bind::Bind;
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
-use crate::directory_server::health::failed_logins::LoginHash;
+use bindproxy_core::failover::LoginHash;
 
 impl Routing {
     /// Returns true if so many logins fail at some server that the proxy tracks whether the same logins succeed at the
     /// other servers.
     pub(super) fn watches_logins(&self) -> bool {
-        self.targets.borrow().iter().any(|target| target.state.watches_logins())
+        self.targets.borrow().iter().any(|target| target.plan().watches_logins)
     }
 
     /// Returns the address at which this login has failed, if it should now go to another and there is a healthy one.
@@ -28,17 +28,18 @@ impl Routing {
         }
         let (targets, login) = (self.targets(), hash_of(bind));
         let mut addresses = targets.iter().flat_map(|target| target.state.addresses.listed());
-        let avoided = addresses.find(|address| address.is_healthy() && address.health().needs_redispatch(login))?;
+        let avoided =
+            addresses.find(|address| address.plan().is_healthy() && address.plan().redispatched.contains(&login))?;
         let has_other = |target: &Arc<Target>| {
             let listed = target.state.addresses.listed();
-            target.state.is_healthy() && (listed.is_empty() || listed.iter().any(|it| is_alternative(it, &avoided)))
+            target.plan().is_healthy() && (listed.is_empty() || listed.iter().any(|it| is_alternative(it, &avoided)))
         };
         targets.iter().any(has_other).then_some(avoided)
     }
 }
 
 pub(in crate::upstream) fn is_alternative(address: &Arc<Address>, avoided: &Arc<Address>) -> bool {
-    !Arc::ptr_eq(address, avoided) && address.is_healthy()
+    !Arc::ptr_eq(address, avoided) && address.plan().is_healthy()
 }
 
 /// Identifies a login by name and password, so that Alice's phone with the old password and her laptop with the new one

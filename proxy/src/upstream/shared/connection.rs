@@ -137,7 +137,7 @@ impl SharedConnection {
 
     /// Returns whether the server is up and should get requests.
     pub fn has_good_server(&self) -> bool {
-        self.is_wanted.get() && self.target.state.is_up()
+        self.is_wanted.get() && self.target.plan().is_up
     }
 
     /// Returns whether the connection leads to this server. A reload may replace a server's `Target`, but keeps its

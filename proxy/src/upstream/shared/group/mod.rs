@@ -23,9 +23,9 @@ use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::session_slots::SessionSlot;
-use crate::directory_server::health::advice::Advice;
 use crate::upstream::pool::Pool;
 use crate::upstream::targets::Targets;
+use bindproxy_core::failover::Advice;
 
 /// The part of `upstreamPolicy.sharing` that applies to one worker.
 #[derive(Clone, Copy)]
@@ -158,7 +158,7 @@ impl Group {
 
     fn wants(&self, server: &Arc<Target>, address: &Address) -> bool {
         let targets = self.resources.pool.routing.targets();
-        if !address.is_healthy() && targets.has_better_than(server, address) {
+        if address.plan().has_better {
             return false;
         }
         match self.kind {

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use super::degradation::Degradation;
-use crate::codec::code;
-use crate::codec::dn::Dn;
+use bindproxy_codec::code;
 
 /// A server's answer to the read of a base entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +39,8 @@ pub enum BindAnswer {
     Checked,
     /// No working server gives this answer, so it counts against the server without a comparison with other servers.
     Fails(Degradation),
-    /// Some working servers give this answer for every unknown name, so it counts against the server only if another
-    /// server answers normally.
+    /// Some working servers give this answer for every unknown name, or delay every rejection. So it counts against the
+    /// server only if another server answers normally.
     Errs(Degradation),
 }
 
@@ -56,8 +55,9 @@ pub enum ServiceAccountView {
     Unknown,
     /// The service account's login got no answer, or could not be sent during this check.
     Unanswered,
-    /// The server rejects the service account, and may not have its entry.
-    Missing,
+    /// The server rejects the service account, and may not have its entry. Unless that is certain, the password may
+    /// have been changed.
+    Missing { is_certain: bool },
     /// The answers for the base entries after the service account has logged in.
     LoggedIn(Bases),
 }
@@ -71,6 +71,8 @@ pub struct View {
     pub has_configured_bases: bool,
     pub anonymous: Bases,
     pub service_account: ServiceAccountView,
+    /// True if the service account has logged in during this check, and not on a connection from an earlier one.
+    pub has_new_login: bool,
     /// The answer to a bind that the proxy itself sent during the check, if there was one.
     pub bind_answer: Option<BindAnswer>,
 }
@@ -84,7 +86,7 @@ impl BindAnswer {
     pub const DROPPED: Self = Self::Errs(Degradation::Disconnects);
 
     pub fn none_within(limit: Duration) -> Self {
-        Self::Fails(Degradation::BindsUnanswered(limit))
+        Self::Errs(Degradation::BindsUnanswered(limit))
     }
 
     pub fn of(result: u32) -> Self {
@@ -101,7 +103,7 @@ impl BindAnswer {
 impl BaseAnswer {
     /// Returns how much of the directory the server has, if the answer tells: 0 for nothing, 1 for the base entry, and
     /// 2 for a complete copy.
-    fn completeness(self) -> Option<u8> {
+    pub(super) fn completeness(self) -> Option<u8> {
         match self {
             Self::Missing => Some(0),
             Self::Unsynchronized | Self::Entry | Self::CsnUnanswered | Self::Forbidden => Some(1),
@@ -110,7 +112,7 @@ impl BaseAnswer {
         }
     }
 
-    fn is_fault(self) -> bool {
+    pub fn is_fault(self) -> bool {
         matches!(self, Self::Fails(_) | Self::Errs(_) | Self::Dropped | Self::Unanswered(_))
     }
 
@@ -120,23 +122,24 @@ impl BaseAnswer {
 }
 
 impl View {
-    pub fn errs_at_binds(&self) -> bool {
+    pub(super) fn errs_at_binds(&self) -> bool {
         matches!(self.bind_answer, Some(BindAnswer::Errs(_)))
     }
 
-    pub fn has_same_entries(
-        &self,
-        Self { is_unsynchronized, anonymous, service_account, bind_answer: _, has_configured_bases: _ }: &Self,
-    ) -> bool {
-        (&self.is_unsynchronized, &self.anonymous, &self.service_account)
-            == (is_unsynchronized, anonymous, service_account)
+    pub fn lacks_service_account(&self) -> bool {
+        matches!(self.service_account, ServiceAccountView::Missing { .. })
+    }
+
+    pub(super) fn has_same_entries(&self, other: &Self) -> bool {
+        (self.is_unsynchronized, &self.anonymous, &self.service_account)
+            == (other.is_unsynchronized, &other.anonymous, &other.service_account)
     }
 
     /// Returns true if the server shows entries that it did not show `before`.
-    pub fn has_more_than(&self, before: &Self) -> bool {
+    pub(super) fn has_more_than(&self, before: &Self) -> bool {
         match (&self.service_account, &before.service_account) {
             (_, _) if before.is_unsynchronized => !self.is_unsynchronized,
-            (ServiceAccountView::LoggedIn(_), ServiceAccountView::Missing) => true,
+            (ServiceAccountView::LoggedIn(_), ServiceAccountView::Missing { .. }) => true,
             (ServiceAccountView::LoggedIn(now), ServiceAccountView::LoggedIn(before)) => has_more(now, before),
             (_, _) => has_more(&self.anonymous, &before.anonymous),
         }
@@ -150,6 +153,12 @@ impl View {
             (ServiceAccountView::LoggedIn(now), ServiceAccountView::LoggedIn(before)) => {
                 ServiceAccountView::LoggedIn(completed(now, before))
             }
+            // What the service account saw before must not conceal a rebuild that anonymous clients see.
+            (ServiceAccountView::Unanswered, ServiceAccountView::LoggedIn(_))
+                if has_more(&earlier.anonymous, &anonymous) =>
+            {
+                ServiceAccountView::Unanswered
+            }
             (ServiceAccountView::Unanswered, before) => before.clone(),
             (now, _) => now.clone(),
         };
@@ -158,71 +167,38 @@ impl View {
 
     /// Returns true if the server may still be receiving its initial replication. A base entry without a `contextCSN`
     /// does not rule that out, because it is the first entry that a new replica gets.
-    pub fn may_be_incomplete(&self) -> bool {
-        let mut answers = self.bases();
-        self.is_unsynchronized
-            || self.service_account == ServiceAccountView::Missing
-            || answers.any(|(_, it)| {
-                matches!(
-                    it,
-                    BaseAnswer::Missing | BaseAnswer::Unsynchronized | BaseAnswer::Entry | BaseAnswer::CsnUnanswered
-                )
-            })
+    pub(super) fn may_be_incomplete(&self) -> bool {
+        let is_doubtful =
+            |answer: BaseAnswer| answer != BaseAnswer::Forbidden && matches!(answer.completeness(), Some(0 | 1));
+        self.is_unsynchronized || self.lacks_service_account() || self.bases().iter().any(|(_, it)| is_doubtful(*it))
     }
 
-    /// Returns true if the directory is replicated by OpenLDAP, so that every complete server has a `contextCSN`.
-    pub fn shows_replication(&self) -> bool {
-        let mut answers = self.as_service_account().into_iter().flatten().chain(&self.anonymous);
-        answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
-    }
-
-    /// Returns true if the server reports a base entry as missing or rejects the service account, as an empty server
-    /// would.
-    pub fn denies_something(&self) -> bool {
-        self.service_account == ServiceAccountView::Missing || self.missing_bases().next().is_some()
+    pub(super) fn denies_something(&self) -> bool {
+        self.lacks_service_account() || self.bases().iter().any(|(_, answer)| *answer == BaseAnswer::Missing)
     }
 
     pub fn hides_everything(&self) -> bool {
-        self.denies_something() && self.shown_bases().next().is_none()
+        self.denies_something() && !self.shows_base()
     }
 
     /// Returns true if the read of a base entry has timed out, was cut off, or has met a fault of the server.
     pub fn has_unanswered_base(&self) -> bool {
-        self.bases().any(|(_, it)| matches!(it, BaseAnswer::Fails(_) | BaseAnswer::Dropped | BaseAnswer::Unanswered(_)))
+        self.bases().iter().any(|(_, it)| it.is_fault() && !matches!(it, BaseAnswer::Errs(_)))
     }
 
-    /// Returns true if the server itself reports that it is not synchronized, or shows neither a base entry nor the
-    /// service account.
-    pub(super) fn is_certainly_empty(&self) -> bool {
-        self.is_unsynchronized
-            || (self.service_account == ServiceAccountView::Missing && self.shown_bases().next().is_none())
+    pub fn shows_base(&self) -> bool {
+        self.bases().iter().any(|(_, answer)| answer.proves_entry())
     }
 
-    pub(super) fn shows_base_to_anonymous(&self) -> bool {
-        self.anonymous.iter().any(|(_, answer)| answer.proves_entry() && *answer != BaseAnswer::Forbidden)
+    /// Returns the answers to the identity that sees the most.
+    pub(super) fn bases(&self) -> &Bases {
+        self.as_service_account().unwrap_or(&self.anonymous)
     }
 
-    pub(super) fn is_base(&self, name: &[u8]) -> bool {
-        let Some(name) = Dn::parse(name) else { return false };
-        self.bases().filter_map(|(base, _)| Dn::parse(base)).any(|base| base.is_within(&name))
-    }
-
-    pub fn missing_bases(&self) -> impl Iterator<Item = &String> {
-        self.bases().filter(|(_, answer)| *answer == BaseAnswer::Missing).map(|(base, _)| base)
-    }
-
-    pub fn shown_bases(&self) -> impl Iterator<Item = &String> {
-        self.bases().filter(|(_, answer)| answer.proves_entry()).map(|(base, _)| base)
-    }
-
-    fn bases(&self) -> impl Iterator<Item = &(String, BaseAnswer)> {
-        self.as_service_account().unwrap_or(&self.anonymous).iter()
-    }
-
-    pub(super) fn as_service_account(&self) -> Option<&Bases> {
+    pub fn as_service_account(&self) -> Option<&Bases> {
         match &self.service_account {
             ServiceAccountView::LoggedIn(bases) => Some(bases),
-            ServiceAccountView::Unknown | ServiceAccountView::Unanswered | ServiceAccountView::Missing => None,
+            ServiceAccountView::Unknown | ServiceAccountView::Unanswered | ServiceAccountView::Missing { .. } => None,
         }
     }
 }

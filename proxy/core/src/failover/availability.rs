@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use bindproxy_core::time::ProcessTick;
+use crate::time::ProcessTick;
 
-use crate::config::HealthCheck;
+use bindproxy_config::HealthCheck;
 
 /// While a server is down, one client per interval may try it, if nothing else would notice in time that it is back.
 /// Then only that client waits for a server that is still down, instead of all clients.

@@ -12,12 +12,12 @@ use std::collections::VecDeque;
 use std::mem::discriminant;
 use std::time::Duration;
 
-use bindproxy_core::store::Verdict;
-use bindproxy_core::time::ProcessTick;
+use crate::store::Verdict;
+use crate::time::ProcessTick;
 
 use super::degradation::Degradation;
-use crate::codec::code;
-use crate::config::HealthCheck;
+use bindproxy_codec::code;
+use bindproxy_config::HealthCheck;
 
 const MAX_TRACKED_LOGINS: usize = 64;
 /// After this many "no logon server" answers, the failed logins go to another server when their clients repeat them.
@@ -52,6 +52,16 @@ pub fn lacks_logon_server(verdict: &Verdict) -> bool {
 /// The keyed hash of a name with its password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoginHash(pub [u8; 16]);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Logins {
+    #[default]
+    Working,
+    /// So many logins fail here that their results at other servers matter.
+    Suspect,
+    /// Another server has accepted one of the failed logins.
+    Failing,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct FailedLogins {
@@ -98,16 +108,24 @@ impl FailedLogins {
         self.timeouts_in_a_row > 0 || self.has_many_timeouts
     }
 
-    /// Returns true if so many logins fail here that their results at other servers matter.
-    pub(super) fn has_many(&self) -> bool {
-        self.is_suspect
+    pub(super) fn state(&self) -> Logins {
+        let has_many = self.is_suspect
             || self.has_many_timeouts
             || self.is_frequent(Degradation::NoLogonServer)
-            || self.logins.iter().any(|it| it.was_sent_away)
+            || self.logins.iter().any(|it| it.was_sent_away);
+        match self.degradation() {
+            Some(_) => Logins::Failing,
+            None if has_many => Logins::Suspect,
+            None => Logins::Working,
+        }
+    }
+
+    pub(super) fn to_redispatch(&self) -> Vec<LoginHash> {
+        self.logins.iter().map(|it| it.login).filter(|login| self.needs_redispatch(*login)).collect()
     }
 
     /// Returns true if this login should go to another server.
-    pub(super) fn needs_redispatch(&self, login: LoginHash) -> bool {
+    fn needs_redispatch(&self, login: LoginHash) -> bool {
         self.suspected_degradation(login).is_some()
     }
 
@@ -308,7 +326,7 @@ mod tests {
         failed.accepted_elsewhere(LOGINS[0], second(1));
         assert_eq!(failed.degradation(), Some(Degradation::BindsUnanswered(limit)));
         failed.answered();
-        assert_eq!((failed.degradation(), failed.has_many()), (None, false));
+        assert_eq!((failed.degradation(), failed.state()), (None, Logins::Working));
     }
 
     #[test]
@@ -323,8 +341,8 @@ mod tests {
         failed.accepted_elsewhere(LOGINS[0], second(1));
         let states = [true, false].map(|is_any_healthy| {
             failed.sweep(false, is_any_healthy, second(2));
-            (failed.degradation(), failed.has_many())
+            (failed.degradation(), failed.state())
         });
-        assert_eq!(states, [(Some(Degradation::NoLogonServer), true), (None, false)]);
+        assert_eq!(states, [(Some(Degradation::NoLogonServer), Logins::Failing), (None, Logins::Working)]);
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bindproxy_status::UpstreamReason;
 use bindproxy_terminal::safe;
 
-/// The reason why a server that answers is used only while no other is healthy.
+/// The reason why other servers are preferred to one that answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Degradation {
     /// The server answers a read of its base entry with this result code.
@@ -53,11 +53,13 @@ pub struct Diagnosis {
     pub degradation: Degradation,
     /// `None` if the problem was observed in the rootDSE or at a bind.
     pub base: Option<String>,
+    /// True if the server has shown before what it now lacks.
+    pub is_loss: bool,
 }
 
 impl From<Degradation> for Diagnosis {
     fn from(degradation: Degradation) -> Self {
-        Self { degradation, base: None }
+        Self { degradation, base: None, is_loss: false }
     }
 }
 
@@ -72,14 +74,13 @@ impl fmt::Display for Diagnosis {
             (Degradation::NotSynchronized, _) => f.write_str("it has not finished its first replication"),
             (Degradation::Empty, Some(_)) => write!(
                 f,
-                "it does not show the entry {base}, which another server has; unless it is a new replica, give it the \
-                 same access rules as the others"
+                "it does not show the entry {base}; unless it is a new replica, give it the same access rules as the \
+                 other servers"
             ),
-            (Degradation::Empty, None) => f.write_str(
-                "it rejects the account directory.bindDN, which another server accepts; unless it is a new replica, \
-                 add that account to it",
-            ),
-            (Degradation::Incomplete, _) => write!(f, "{base} lacks the contextCSN that another server shows"),
+            (Degradation::Empty, None) => {
+                f.write_str("it lacks the account directory.bindDN; unless it is a new replica, add that account to it")
+            }
+            (Degradation::Incomplete, _) => write!(f, "{base} lacks the contextCSN that marks a complete copy"),
             (Degradation::BindsFail(code), _) => write!(f, "binds are answered with result {code}"),
             (Degradation::BindsUnanswered(limit), _) => {
                 write!(f, "binds get no answer within {} s", limit.as_secs_f32())
@@ -94,6 +95,12 @@ impl fmt::Display for Diagnosis {
                 "it finds no logon server to check passwords (data 51f or 54f); check its link to a writable domain \
                  controller, or to the trusted domain of those accounts",
             ),
+        }?;
+        if self.is_loss {
+            f.write_str(
+                "; it has lost this since an earlier check, so if that is intended, run `bindproxy reload --force`",
+            )?;
         }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@
 //! correct password, and the negative cache stores that failure. Without the withdrawal, the proxy would keep rejecting
 //! her although a healthy server has taken over.
 
-use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
+use crate::store::{ProvisionalFailure, ProvisionalFailures};
 
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
@@ -15,6 +15,7 @@ pub(super) struct Withdrawal {
     earlier: ProvisionalFailures,
     /// The failed binds that the next periodic sweep removes from the negative cache.
     due: Option<ProvisionalFailures>,
+    was_replaced: bool,
 }
 
 impl Withdrawal {
@@ -31,10 +32,6 @@ impl Withdrawal {
         self.earlier.append(std::mem::take(&mut self.since_last_check));
     }
 
-    pub(super) fn has_doubts(&self) -> bool {
-        !self.since_last_check.is_empty() || !self.earlier.is_empty()
-    }
-
     /// Schedules all tracked failed binds for removal from the negative cache. An empty list is reported too, because
     /// the caller then flushes the search cache, which may hold the empty answers of this server.
     pub(super) fn withdraw_all(&mut self) {
@@ -42,7 +39,12 @@ impl Withdrawal {
         self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));
     }
 
-    pub(super) fn take_due(&mut self) -> Option<ProvisionalFailures> {
+    /// `is_replaced` is true while the server lacks entries, and another one gets its clients.
+    pub(super) fn take_due(&mut self, is_replaced: bool) -> Option<ProvisionalFailures> {
+        let is_new = !std::mem::replace(&mut self.was_replaced, is_replaced);
+        if is_replaced && (is_new || !self.since_last_check.is_empty() || !self.earlier.is_empty()) {
+            self.withdraw_all();
+        }
         self.due.take()
     }
 }

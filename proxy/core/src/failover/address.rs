@@ -1,0 +1,194 @@
+//! Everything that has been observed at one address of a server.
+
+use std::time::Duration;
+
+use bindproxy_config::HealthCheck;
+
+use super::checks::Checks;
+use super::failed_logins::{FailedLogins, LoginHash};
+use super::plans::AddressPlan;
+use super::reach::{Failure, Outage, Source};
+use super::view::View;
+use super::withdrawal::Withdrawal;
+use crate::store::{ProvisionalFailure, ProvisionalFailures};
+use crate::time::ProcessTick;
+
+/// Something that a health check, a pool or a session has seen.
+#[derive(Debug)]
+pub enum Observation<'a> {
+    /// The server has answered a read of the rootDSE on a new connection.
+    Answered,
+    /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
+    Failed {
+        failure: Failure,
+        source: Source,
+        policy: &'a HealthCheck,
+        now: ProcessTick,
+    },
+    /// During an outage, a request or a connection attempt has got no response.
+    Unanswered {
+        since: ProcessTick,
+    },
+    /// New connections fail, and one that was already open is being tested, or has answered.
+    BeganTest {
+        now: ProcessTick,
+    },
+    PassedTest {
+        now: ProcessTick,
+    },
+    /// A health check has read the base entries.
+    Checked {
+        view: View,
+        began: ProcessTick,
+        policy: &'a HealthCheck,
+    },
+    /// An administrator has confirmed that the server should show no more than it does.
+    NewBaseline,
+    /// The server has answered a client's bind.
+    BindAnswered,
+    /// A client's bind has got no answer within `limit`.
+    BindTimedOut {
+        login: LoginHash,
+        limit: Duration,
+        policy: &'a HealthCheck,
+        now: ProcessTick,
+    },
+    /// An overdue bind has succeeded.
+    AcceptedLate,
+    /// The client of this overdue login is disconnected because the server is suspect.
+    SentAway {
+        login: LoginHash,
+    },
+    /// The server has answered this login after its client was disconnected.
+    AnsweredWithoutClient {
+        login: LoginHash,
+    },
+    /// A known-good password is rejected. `is_suspect` is true if the negative cache has seen this server reject
+    /// known-good passwords for many names.
+    RefusedGoodPassword {
+        login: LoginHash,
+        is_suspect: bool,
+        now: ProcessTick,
+    },
+    /// A login that failed at this address was tried at another address, which has accepted it or failed it too.
+    LoginElsewhere {
+        login: LoginHash,
+        is_accepted: bool,
+        now: ProcessTick,
+    },
+    /// A domain controller has found no logon server for this login.
+    NoLogonServer {
+        login: LoginHash,
+        now: ProcessTick,
+    },
+    /// A request other than a bind has failed in a way that a degraded server could explain, such as `noSuchObject`.
+    RequestFailed,
+}
+
+#[derive(Debug, Default)]
+pub struct AddressHealth {
+    pub(super) has_worked: bool,
+    pub(super) outage: Option<Outage>,
+    pub(super) checks: Option<Checks>,
+    pub(super) failed_logins: FailedLogins,
+    /// True once a request has failed because of the degradation that the checks show.
+    pub(super) has_failed_request: bool,
+    /// The start of the last check that met no error or timeout.
+    pub(super) last_faultless_check: ProcessTick,
+    /// Since when the address has been gone, failing, or rebuilding.
+    pub(super) out_since: Option<ProcessTick>,
+    withdrawal: Withdrawal,
+}
+
+impl AddressHealth {
+    pub fn observe(&mut self, observation: Observation<'_>) {
+        let logins = &mut self.failed_logins;
+        match observation {
+            Observation::Answered => {
+                // Binds that timed out during the outage say nothing about the server that has come back, and must not
+                // keep it degraded.
+                if self.outage.take().is_some_and(|outage| outage.is_down) {
+                    *logins = FailedLogins::default();
+                }
+                self.has_worked = true;
+            }
+            Observation::Failed { failure, source, policy, now } => {
+                self.outage = Some(Outage::after(self.outage, failure, source, policy, now));
+            }
+            Observation::Unanswered { since } => {
+                self.outage.iter_mut().for_each(|outage| outage.unanswered_since = outage.unanswered_since.min(since));
+            }
+            Observation::BeganTest { now } => self.outage.iter_mut().for_each(|it| it.last_test = now),
+            Observation::PassedTest { now } => self.outage.iter_mut().for_each(|it| it.last_passed_test = Some(now)),
+            Observation::Checked { view, began, policy } => self.record_check(view, began, policy),
+            Observation::NewBaseline => self.checks.iter_mut().for_each(Checks::reset_baseline),
+            Observation::BindAnswered => logins.answered(),
+            Observation::BindTimedOut { login, limit, policy, now } => logins.timed_out(login, limit, policy, now),
+            Observation::AcceptedLate => logins.accepted_late(),
+            Observation::SentAway { login } => logins.set_sent_away(login, true),
+            Observation::AnsweredWithoutClient { login } => logins.set_sent_away(login, false),
+            Observation::RefusedGoodPassword { login, is_suspect, now } => {
+                logins.refused_good_password(login, is_suspect, now);
+            }
+            Observation::LoginElsewhere { login, is_accepted: true, now } => logins.accepted_elsewhere(login, now),
+            Observation::LoginElsewhere { login, is_accepted: false, now } => logins.failed_elsewhere(login, now),
+            Observation::NoLogonServer { login, now } => logins.found_no_logon_server(login, now),
+            Observation::RequestFailed => self.has_failed_request = true,
+        }
+    }
+
+    /// Notes that the server has rejected a password without showing that it has the account. If the server turns out
+    /// to be an empty replica, the password may have been correct.
+    pub fn note_provisional_failure(&mut self, failure: ProvisionalFailure) {
+        self.withdrawal.add(failure);
+    }
+
+    fn record_check(&mut self, view: View, began: ProcessTick, policy: &HealthCheck) {
+        let before = self.checks.as_ref().map(|checks| checks.latest.answered.clone());
+        let checks = Checks::after(self.checks.take(), view, began, policy.failure_threshold == 1);
+        let view = &checks.latest.answered;
+        // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
+        // been correct, and the negative cache would keep rejecting it although the replica is now complete.
+        if before.as_ref().is_some_and(|before| view.has_more_than(before)) {
+            self.withdrawal.withdraw_all();
+        }
+        // If entries have only just disappeared, the server still had them when it rejected the earlier passwords, so
+        // those failures stay cached.
+        let has_lost = before.is_some_and(|before| before.has_more_than(view));
+        self.withdrawal.checked(has_lost || !view.may_be_incomplete());
+        self.checks = Some(checks);
+    }
+
+    /// Ends the states of logins that have expired. Returns the failed binds that must be withdrawn from the negative
+    /// cache, because the server may have lacked its entries when it rejected them. Each is returned once.
+    pub fn sweep(
+        &mut self,
+        plan: &AddressPlan,
+        is_suspect: bool,
+        is_any_healthy: bool,
+        now: ProcessTick,
+    ) -> Option<ProvisionalFailures> {
+        self.failed_logins.sweep(is_suspect, is_any_healthy, now);
+        // While the server still gets the binds, it would reject a withdrawn password again, and each repeated failure
+        // is cached for longer.
+        self.withdrawal.take_due(plan.lacks_entries() && plan.has_better)
+    }
+
+    /// Returns since when neither a check nor a client has had an answer. `last_heard` is that of the clients.
+    pub(super) fn silent_since(&self, last_heard: ProcessTick) -> ProcessTick {
+        let began = match (&self.checks, self.outage) {
+            (Some(checks), _) => checks.at,
+            // Without health checks, the oldest unanswered request may be a slow search from before a short pause.
+            // Counting from that search would close the port and disconnect its client.
+            (None, Some(outage)) if self.has_answered(last_heard) => outage.since,
+            (None, Some(outage)) => outage.unanswered_since,
+            (None, None) => last_heard,
+        };
+        began.max(last_heard)
+    }
+
+    /// Returns true if the proxy or a client has ever got an answer. Without health checks, only clients may have.
+    pub(super) fn has_answered(&self, last_heard: ProcessTick) -> bool {
+        self.has_worked || last_heard > ProcessTick(0)
+    }
+}
