@@ -13,6 +13,30 @@
 //! * A *lease* is the right to send one name and password to the directory, while identical binds wait for the answer.
 //! * A *flush* is an administrator's request to clear cached failures. It is one cause of a *purge*, which invalidates
 //!   the earlier failures of a name.
+//!
+//! # Layers
+//!
+//! A module may import only the modules on the same line or lower:
+//!
+//! ```text
+//! decision/                  decides whether a bind is forwarded
+//! cluster/                   gossip, anti-entropy, and leases between members
+//! failover/                  decides which directory servers get clients
+//! search_cache/  stats/      cached search results; statistics for reports
+//! store/                     the negative cache, known-good passwords, and account records
+//! account/                   reads accounts and lockout policies from each directory type
+//! time.rs
+//! ```
+//!
+//! # Where to find a feature
+//!
+//! * **Named applications:** `store/source.rs` combines all clients of an application into one source.
+//! * **Hidden policies:** `account/lockout_witnesses/` compares OpenLDAP's lockouts with the assumed policy, and
+//!   `account/default_policy.rs` decides which policy to assume.
+//! * **Suspect servers:** `store/trust.rs` detects a server that rejects the known-good passwords of many names.
+//!   `store/extra_tries.rs` uses a few extra attempts to determine whether this is an outage.
+//! * **Restarts:** `cluster/node/restore.rs` holds the facts from a state file until the member joins, and
+//!   `store/saved.rs` adjusts them to the member's current time.
 
 pub mod account;
 pub mod cluster;
