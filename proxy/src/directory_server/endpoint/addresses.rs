@@ -227,9 +227,6 @@ impl Addresses {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::HealthCheck;
-    use bindproxy_core::failover::Failure;
-    use bindproxy_core::failover::Observation;
 
     fn order(addresses: &Addresses, ports: &[u16]) -> Vec<u16> {
         let found: Vec<_> = ports.iter().map(|port| Some(SocketAddr::from(([127, 0, 0, 1], *port)))).collect();
@@ -241,12 +238,16 @@ mod tests {
         let addresses = Addresses::default();
         assert_eq!(order(&addresses, &[1, 2, 3, 2]), [1, 2, 3]);
         let listed = addresses.listed();
-        listed[2].update(|health| health.observe(Observation::Answered));
+        let publish = |address: &Address, reach| {
+            let mut plan = AddressPlan::default();
+            (plan.has_answered, plan.reach) = (true, reach);
+            address.plan.store(Arc::new(plan));
+        };
+        publish(&listed[2], Reach::Answering);
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
         addresses.prefer(&listed[1]);
         assert_eq!(order(&addresses, &[3, 1, 2]), [2, 3, 1]);
-        let (failure, policy) = (Failure::Timeout, &HealthCheck::default());
-        listed[1].update(|health| health.observe(Observation::Failed { failure, policy, now: ProcessTick(0) }));
+        publish(&listed[1], Reach::Paused);
         assert_eq!(order(&addresses, &[1, 2, 3]), [3, 1, 2]);
     }
 

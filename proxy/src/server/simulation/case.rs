@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::cast::{Application, Attempt, Task};
 use super::client::Response;
-use super::site::{CORRECT, Condition, Data, Event, Server, Site};
+use super::site::{Condition, Data, Event, Naming, Server, Site};
 use super::timeline::{Timeline, seconds};
 use super::twin::{Difference, Harm, Record};
 
@@ -87,18 +87,6 @@ impl Case<'_> {
             && restarts(self.since(1)) == restarts(self.difference.to)
     }
 
-    pub fn has_incorrect_password(&self) -> bool {
-        self.difference
-            .attempt
-            .is_some_and(|it| matches!(&it.task, Task::LogIn { password, .. } if password != CORRECT))
-    }
-
-    /// Returns true if a server that lacks the account has rejected this login, now or earlier.
-    pub fn follows_false_rejection(&self) -> bool {
-        let Some(Attempt { task: Task::LogIn { name, .. }, ended, .. }) = self.difference.attempt else { return false };
-        self.proxied.false_rejections.get(name).is_some_and(|rejections| rejections[0].0 <= *ended)
-    }
-
     pub fn is_cached(&self) -> bool {
         self.wrong_answer().is_some_and(|it| it.is_cached)
     }
@@ -110,15 +98,36 @@ impl Case<'_> {
             && self.at_wrong_answer(1, |site, server| site.servers[server].is_closed)
     }
 
-    /// Returns true if the health checks have had `length` seconds to see that the server of the wrong answer is
-    /// incomplete.
-    pub fn was_seen_incomplete(&self, length: u64) -> bool {
-        self.wrong_answer().is_some_and(|WrongAnswer { at, server, .. }| {
-            self.timeline.lasts(seconds(length), Duration::ZERO, at, |site| {
-                let own = site.servers[server];
-                own.condition == Condition::Up && own.data != Data::Complete && site.has_witness_against(server)
-            })
-        })
+    /// Returns true if the wrong answer comes from a server that must get no client, because the proxy has seen it lose
+    /// its entries. No exception covers that.
+    pub fn is_from_known_rebuild(&self) -> bool {
+        let Some(WrongAnswer { at, server, is_cached: false }) = self.wrong_answer() else { return false };
+        let timeline = self.timeline;
+        let is_complete = |second: &u64| timeline.at(seconds(*second)).servers[server].data == Data::Complete;
+        let Some(lost) = (0..=at.as_secs()).rfind(is_complete).map(seconds) else { return false };
+        let (before, now) = (lost.saturating_sub(seconds(18)), timeline.at(at));
+        let detection = at.saturating_sub(seconds(18 + 2 * now.rejection_seconds));
+        let is_unchanged = |site: &Site, number: usize| {
+            site.servers[number].is_in_use()
+                && site.servers[number].is_closed == now.servers[number].is_closed
+                && (site.directory_password, site.saved_password) == (now.directory_password, now.saved_password)
+        };
+        let is_evident = |site: &Site| {
+            let own = site.servers[server];
+            let lacks_csn = own.data == Data::Partial && own.has_context_csn && !own.is_closed;
+            own.condition == Condition::Up && own.data != Data::Complete && (lacks_csn || site.has_correct_password())
+        };
+        let is_awaited = |other: usize| {
+            let works = |site: &Site| site.can_see_working(&site.servers[other]);
+            timeline.always(before, at, |site| is_unchanged(site, other) && site.servers[other].data == Data::Complete)
+                && timeline.always(before, lost, works)
+                && timeline.lasts(seconds(18), at.saturating_sub(seconds(110)), at, works)
+        };
+        now.has_health_checks
+            && timeline.always(before, lost, |site| site.can_see_working(&site.servers[server]))
+            && timeline.always(before, at, |site| is_unchanged(site, server))
+            && timeline.always(detection, at, is_evident)
+            && (0..now.servers.len()).any(is_awaited)
     }
 
     /// Returns the answer that has rejected a correct password, or has found too few entries.
@@ -171,6 +180,13 @@ impl Site {
     pub fn has_witness_against(&self, server: usize) -> bool {
         let shows_more = |it: &Server| it.has_context_csn || self.servers[server].data == Data::Empty;
         self.has(|it| self.can_see_working(it) && shows_more(it))
+    }
+
+    /// Returns true if no server in use has a better priority. The addresses of one hostname share theirs.
+    pub fn is_preferred(&self, server: usize) -> bool {
+        let first = self.in_use().next().unwrap();
+        let shares_name = |number: usize| self.servers[number].naming == Naming::SharedName;
+        !self.has_priorities || server == first || (shares_name(server) && shares_name(first))
     }
 
     pub fn can_see_working(&self, server: &Server) -> bool {

@@ -57,10 +57,6 @@ impl Client {
         self.call(message::message(2, &search[peek.op_offset..], controls)).await
     }
 
-    pub async fn read(&mut self, entry: &str) -> Response {
-        self.call(build::base_search(2, entry, &["1.1"], 0)).await
-    }
-
     pub async fn find_user(&mut self) -> Response {
         let reply = self.list(Some(&staff(STAFF - 1))).await;
         if reply.server.is_some() && reply.entries == 0 { Response::NothingFound } else { reply.response }

@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::client::Response;
 use super::directory::Logged;
-use super::habits::{Login, Traffic};
+use super::habits::Login;
 use super::member::Member;
 use super::run::Run;
 use super::site::{Condition, Data, Event, Naming, Site};
-use crate::codec::code;
+use crate::directory_server::endpoint::addresses::Address;
 
 /// The documented time within which the proxy adapts to any change.
 const FAILOVER_SECONDS: u64 = 30;
-/// The time limit for failover to a server without a `contextCSN`. It takes over only after the other server has paused
-/// for 25 s, and a client's request has tested it.
+/// The time limit for failover to a server without a `contextCSN`. It takes over only after the other server has failed
+/// for 25 s.
 const LAST_RESORT_SECONDS: u64 = 45;
 /// Enough time for the health checks to detect an empty server.
 const DETECTION_SECONDS: u64 = 18;
@@ -32,7 +32,6 @@ const FAILURES_WITHOUT_CONTROL: usize = 3;
 pub enum Violation {
     UnansweredRequestImprovedHealth,
     BindAtEmptyServer,
-    CorrectPasswordRejected,
     LoginFailedBesideHealthyServer,
     ClientLostHealthyServer,
     ClientStayedTooLong,
@@ -82,7 +81,6 @@ struct History {
     /// The server lacks its base entry. Counts only the time in which the server is up.
     without_base: u64,
     failing: u64,
-    without_long_fault: u64,
     without_long_silence: u64,
     /// Logins may have proven that the server hides its entries. To anonymous checks, it looks the same after it has
     /// lost them.
@@ -92,7 +90,6 @@ struct History {
 pub struct Oracle {
     pub now: u64,
     site: Site,
-    traffic: Traffic,
     histories: Vec<History>,
     last_event: u64,
     waiting: u64,
@@ -100,7 +97,6 @@ pub struct Oracle {
     active_password: u32,
     /// Each empty server, with a complete one that the proxy has had time to compare it with.
     known_empty: BTreeSet<(usize, usize)>,
-    test_logins: Vec<String>,
     /// When and where each password of the service account has failed.
     rejections: BTreeMap<u32, Vec<(u64, usize)>>,
     /// The servers that have accepted each password of the service account.
@@ -123,23 +119,25 @@ pub struct Oracle {
     has_trial: bool,
 }
 
+fn is_seen_empty(address: &Address) -> bool {
+    address.plan().diagnosis.as_ref().is_some_and(|it| it.degradation.lacks_entries())
+}
+
 fn count(seconds: &mut u64, holds: bool, step: u64) {
     *seconds = if holds { *seconds + step } else { 0 };
 }
 
 impl Oracle {
-    pub fn new(site: Site, traffic: Traffic, has_known_good_passwords: bool) -> Self {
+    pub fn new(site: Site, has_known_good_passwords: bool) -> Self {
         Self {
             has_known_good_passwords,
             last_fault: None,
-            traffic,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
             last_event: 0,
             waiting: 0,
             active_password: site.saved_password,
             known_empty: BTreeSet::new(),
-            test_logins: Vec::new(),
             rejections: BTreeMap::new(),
             acceptances: BTreeMap::new(),
             has_changed_servers: false,
@@ -181,7 +179,7 @@ impl Oracle {
         self.now += 1;
         self.update(run, 1);
         for (empty, _) in &self.known_empty {
-            if run.members.iter().filter_map(|member| member.address(*empty)).any(|it| !it.lacks_entries()) {
+            if run.members.iter().filter_map(|member| member.address(*empty)).any(|it| !is_seen_empty(&it)) {
                 return Err(Violation::UnansweredRequestImprovedHealth);
             }
         }
@@ -240,7 +238,6 @@ impl Oracle {
             // A recovery that is shorter than the interval of the checks may go unnoticed.
             let is_failing = !is_up || (it.failing > 0 && it.healthy < 10);
             count(&mut it.failing, is_failing, step);
-            count(&mut it.without_long_fault, it.failing < PAUSE_SECONDS, step);
             let is_long_silent = server.condition == Condition::Silent && it.failing >= PAUSE_SECONDS;
             count(&mut it.without_long_silence, !is_long_silent, step);
         }
@@ -262,10 +259,7 @@ impl Oracle {
                 let differing = if witness.has_context_csn { u64::MAX } else { own.without_base };
                 let is_comparable = has_entries && differing > 0 && (!witness.is_closed || can_log_in);
                 let both_in_use = own.in_use.min(other.in_use);
-                // While the others fail, a server that has some of the users passes the test that a login makes of it.
-                let passes_test = self.site.servers[empty].copied > 0 && other.healthy == 0;
-                if self.site.servers[empty].data == Data::Complete || passes_test || !is_comparable || both_in_use == 0
-                {
+                if self.site.servers[empty].data == Data::Complete || !is_comparable || both_in_use == 0 {
                     self.known_empty.remove(&(empty, complete));
                 } else if own.visibly_empty.min(differing).min(other.healthy).min(both_in_use) >= DETECTION_SECONDS {
                     self.known_empty.insert((empty, complete));
@@ -289,7 +283,7 @@ impl Oracle {
 
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
         match line {
-            Logged::Login { name } => return self.check_bind(server, name),
+            Logged::Login { .. } => return self.check_bind(server),
             Logged::OldPasswordFailed { name, is_slow } => return self.check_old_password(name, is_slow),
             Logged::ServiceAccountAccepted { password } => {
                 _ = self.acceptances.entry(password).or_default().insert(server)
@@ -323,6 +317,8 @@ impl Oracle {
         // check of the new servers.
         let is_overtaken = self.has_edit && password >= self.first_password;
         let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
+        // The other members wait for a slow rejection only for the request timeout.
+        let attempts = attempts + if self.site.rejection_seconds > 10 && self.site.members > 1 { 2 } else { 0 };
         let rejections = &self.rejections[&password];
         let mut allowed = attempts + usize::from(self.may_be_behind(password));
         let mut last_move = 0;
@@ -345,26 +341,12 @@ impl Oracle {
         self.has_changed_servers && self.rejections[&password].iter().any(|(_, server)| !accepting.contains(server))
     }
 
-    fn check_bind(&mut self, server: usize, name: String) -> Result<(), Violation> {
+    fn check_bind(&self, server: usize) -> Result<(), Violation> {
         let witnesses = self.known_empty.iter().filter(|(empty, _)| *empty == server);
         let preferred = witnesses.filter(|(_, complete)| !self.is_last_resort(*complete));
         let mut slow: Vec<_> = preferred.map(|(_, complete)| self.histories[*complete]).collect();
         slow.retain(|it| it.without_long_silence > PAUSE_SECONDS);
-        if slow.is_empty() {
-            return Ok(());
-        }
-        // A server is known to be empty only if the service account confirms it. Otherwise, it may just hide its
-        // entries. The proxy may then send it logins as a test during a long outage of the other servers, provided that
-        // the client never sees a rejection.
-        let is_confirmed = self.can_log_in()
-            && self.site.directory_password == 0
-            && self.histories[server].without_base >= DETECTION_SECONDS;
-        let is_long_fault = slow.iter().all(|it| it.without_long_fault <= PAUSE_SECONDS);
-        if is_confirmed || !is_long_fault {
-            return Err(Violation::BindAtEmptyServer);
-        }
-        self.test_logins.push(name);
-        Ok(())
+        if slow.is_empty() { Ok(()) } else { Err(Violation::BindAtEmptyServer) }
     }
 
     pub fn check_login(&self, login: &Login) -> Result<(), Violation> {
@@ -372,11 +354,9 @@ impl Oracle {
         if let Some(search) = login.search {
             self.check_search(search, login.began)?;
         }
-        let was_test = self.test_logins.contains(&login.name);
         match login.response {
             None | Some(Response::Success(_)) => Ok(()),
             Some(Response::Invented(_)) => Err(Violation::InventedResult),
-            Some(Response::Error(code::INVALID_CREDENTIALS)) if was_test => Err(Violation::CorrectPasswordRejected),
             Some(_) if is_settled && self.has_healthy_server(login.began) && !self.has_undetectable_fault() => {
                 Err(Violation::LoginFailedBesideHealthyServer)
             }
@@ -426,12 +406,7 @@ impl Oracle {
 
     fn has_healthy_server(&self, at: u64) -> bool {
         self.histories.iter().enumerate().any(|(number, it)| {
-            let is_tested = match self.traffic {
-                Traffic::Quiet => false,
-                Traffic::BindsFirst => true,
-                Traffic::SearchesFirst => !self.site.servers[number].is_closed,
-            };
-            let can_take_over = is_tested && at > self.last_event + LAST_RESORT_SECONDS;
+            let can_take_over = at > self.last_event + LAST_RESORT_SECONDS;
             it.healthy.min(it.in_use) > FAILOVER_SECONDS && (can_take_over || !self.is_last_resort(number))
         })
     }

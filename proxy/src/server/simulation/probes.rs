@@ -1,4 +1,4 @@
-//! Tests the probes that the proxy sends during an outage.
+//! Tests the health checks during an outage.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::site::Naming::{Own, SharedName};
 use super::site::Site;
 
 #[test]
-fn a_silent_address_has_only_one_probe_in_flight() {
+fn a_silent_address_has_only_one_check_in_flight() {
     for site in [Site::of(&[Own]), Site::of(&[SharedName; 2])] {
         let addresses = site.servers.len();
         simulate(site, async |run| {
@@ -22,14 +22,14 @@ fn a_silent_address_has_only_one_probe_in_flight() {
             let before = run.directory.connections.borrow().len();
             pass(30).await;
             assert!(!run.members[0].is_port_open());
-            // Each address gets six health checks and three probes.
-            assert_eq!(run.directory.connections.borrow().len() - before, 9 * addresses);
+            // Each check waits for 10 seconds.
+            assert_eq!(run.directory.connections.borrow().len() - before, 3 * addresses);
         });
     }
 }
 
 #[test]
-fn a_silent_address_does_not_delay_the_probes_of_another() {
+fn a_silent_address_does_not_delay_the_checks_of_another() {
     let site = Site::of(&[SharedName; 2]).after(Becomes(0, Silent)).after(Becomes(1, Refusing));
     simulate(site, async |run| {
         pass(60).await;
@@ -49,7 +49,7 @@ fn the_port_reopens_50_ms_after_a_restart_that_marks_no_server_down() {
             assert_eq!(run.members[0].connect().find_user().await, Disconnected);
             assert!(!run.members[0].is_port_open());
             sleep(Duration::from_millis(milliseconds)).await;
-            let is_up = run.members[0].settings.load().targets.iter().all(|target| target.state.is_up());
+            let is_up = run.members[0].settings.load().targets.iter().all(|target| target.plan().is_up);
             assert!(is_up || milliseconds >= 450, "down after {milliseconds} ms");
             run.apply(Becomes(0, Up));
             sleep(Duration::from_millis(55)).await;

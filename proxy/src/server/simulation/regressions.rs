@@ -1,7 +1,6 @@
 //! Stories that have shown a fault, or that reach a situation which few seeds do.
 
 use super::cast::Application::*;
-use super::exceptions::EXCEPTIONS;
 use super::habits::Traffic::*;
 use super::report::play_all;
 use super::site::Condition::*;
@@ -40,19 +39,30 @@ fn a_pause_of_the_only_server_ends_no_connection() {
 }
 
 #[test]
-fn the_probes_of_three_members_do_not_overload_a_server_that_has_paused() {
+fn the_checks_of_three_members_do_not_overload_a_server_that_has_paused() {
     let site = Site { members: 3, accepts_per_second: Some(20), ..Site::of(&[Own]) };
     play([Story { traffic: Quiet, ..Story::of(site, &[(Becomes(0, Silent), 90), (Becomes(0, Up), 30)]) }]);
 }
 
-/// When a fault is fixed, delete its expected failure, and move its story to the other tests.
 #[test]
-fn each_expected_failure_still_happens() {
+fn a_restart_of_the_primary_gives_no_short_list_from_a_standby_that_is_being_rebuilt() {
+    let steps = [(Holds(1, Empty), 21), (Copies(1, 4), 21), (Becomes(0, Refusing), 110)];
+    let site = Site::of(&[Own; 2]).with_service_account();
+    assert_no_difference(&Story { applications: vec![ListingJob], ..Story::of(site, &steps) });
+}
+
+#[test]
+fn a_primary_that_hides_more_than_its_standby_keeps_its_clients() {
+    let site = Site::of(&[Own; 2]).after(CloseToAnonymous(0));
+    assert_no_difference(&Story { applications: vec![NeverReconnects, Dovecot], ..Story::of(site, &[(Rename, 60)]) });
+}
+
+#[test]
+fn failover_guarantees_hold_beside_incomplete_servers_and_slow_rejections() {
     let site = Site::of(&[Own; 2]).with_service_account();
     let two_suffixes = Site { has_second_suffix: true, shows_users: true, ..site.clone() };
     let story = |application, site, steps: &[_]| Story { applications: vec![application], ..Story::of(site, steps) };
-    let stories = [
-        story(ListingJob, site.clone(), &[(Holds(1, Empty), 21), (Copies(1, 4), 21), (Becomes(0, Refusing), 40)]),
+    play([
         story(
             TwoAddresses,
             Site { reads_accounts: true, shows_users: true, ..Site::of(&[Own; 2]) },
@@ -93,14 +103,7 @@ fn each_expected_failure_still_happens() {
                 ],
             )
         },
-    ];
-    let expected: Vec<_> = EXCEPTIONS.iter().filter(|it| it.page.is_none()).collect();
-    assert_eq!(expected.len(), stories.len());
-    for (failure, story) in expected.into_iter().zip(stories) {
-        let outcome = story.play();
-        let happens = outcome.exceptions.iter().any(|it| it.name == failure.name);
-        assert!(happens && outcome.violation.is_none(), "{}\n{}", failure.name, outcome.trace);
-    }
+    ]);
 }
 
 #[test]

@@ -40,8 +40,7 @@ pub fn play_all(stories: &[(String, Story)]) {
     std::thread::scope(|scope| (0..THREADS).for_each(|_| _ = scope.spawn(play)));
     println!("Of {} stories:", stories.len());
     for (exception, (stories, differences)) in EXCEPTIONS.iter().zip(uses.into_inner()) {
-        let page = exception.page.map_or("expected failure".to_owned(), |page| format!("docs/{page}"));
-        println!("{stories:7} with {differences:7} differences: {} ({page})", exception.name);
+        println!("{stories:7} with {differences:7} differences: {} (docs/{})", exception.name, exception.page);
     }
     let mut failures = failures.into_inner();
     failures.sort_by_key(|(index, _)| *index);

@@ -61,7 +61,7 @@ impl Story {
         let timeline = Timeline::new(&self.site, seconds(WARM_UP_SECONDS), &self.steps);
         for difference in twin::differences(&proxied, &self.play_directly(), &timeline) {
             let case = Case { difference: &difference, timeline: &timeline, proxied: &proxied };
-            let exception = EXCEPTIONS.iter().find(|exception| (exception.applies)(&case));
+            let exception = EXCEPTIONS.iter().find(|it| (it.applies)(&case) && !case.is_from_known_rebuild());
             let verdict = exception.map_or("NO EXCEPTION", |exception| exception.name);
             writeln!(outcome.trace, "{verdict}: {:?}: {}", difference.harm, difference.detail).unwrap();
             match exception {
@@ -77,7 +77,7 @@ impl Story {
             tokio::time::sleep(Duration::from_millis(self.offset_milliseconds)).await;
             let began = Instant::now();
             let attempts = cast::start(&self.applications, &Addresses::Proxies(run.members.clone()));
-            let oracle = Oracle::new(self.site.clone(), self.traffic, !self.applications.is_empty());
+            let oracle = Oracle::new(self.site.clone(), !self.applications.is_empty());
             let mut pool = JoinSet::new();
             for _ in 0..POOL_CONNECTIONS * usize::from(self.site.shares_connections) {
                 pool.spawn_local(habits::search_until_invented_result(run.members[0].clone()));
@@ -217,8 +217,8 @@ impl Stage<'_> {
         let mut report = format!("{}{:4} s end\n", self.trace, self.oracle.now);
         for member in &self.run.members {
             for address in (0..self.story.site.servers.len()).filter_map(|server| member.address(server)) {
-                let health = address.health();
-                writeln!(report, "{:?}: {:?} {:?}", address.socket, health.degradation(), health.answered_view())
+                let plan = address.plan();
+                writeln!(report, "{:?}: {:?} {:?} {:?}", address.socket, plan.tier, plan.diagnosis, plan.entries)
                     .unwrap();
             }
         }

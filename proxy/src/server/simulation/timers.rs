@@ -1,11 +1,10 @@
 //! Tests the time limits for servers that are removed, missing from DNS, or stalled, and the repeated server check of a
 //! pending reload.
 
-use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::client::Client;
 use super::client::Response::{self, Success};
@@ -18,7 +17,7 @@ use super::site::Event::{
 };
 use super::site::Naming::{Discovered, Own, SharedName};
 use super::site::{BASE, CORRECT, Data, FIRST_USER, OLD, Site};
-use crate::codec::code::{BUSY, INVALID_CREDENTIALS, NO_SUCH_OBJECT};
+use crate::codec::code::{BUSY, INVALID_CREDENTIALS};
 
 async fn log_in(run: &Run, member: usize, server: usize) -> Client {
     let mut client = run.members[member].connect();
@@ -124,8 +123,10 @@ fn a_paged_search_begun_after_the_server_was_removed_does_not_delay_the_disconne
 
 #[test]
 fn a_standby_that_wrongly_appears_empty_takes_over_from_a_primary_that_does_not_recover() {
-    for fault in [Stalled, Busy, Silent, Refusing] {
-        for appearance in [CloseToAnonymous(1), LacksContextCsn(1)] {
+    for (appearance, faults) in
+        [(CloseToAnonymous(1), &[Silent, Refusing][..]), (LacksContextCsn(1), &[Stalled, Busy, Silent, Refusing])]
+    {
+        for &fault in faults {
             simulate(Site::of(&[Own; 2]).after(appearance), async |run| {
                 pass(20).await;
                 let client = log_in(run, 0, 0).await;
@@ -168,21 +169,35 @@ fn a_standby_without_a_context_csn_takes_over_when_soft_lockout_is_enabled() {
 }
 
 #[test]
-fn a_partly_replicated_standby_causes_no_rejection_of_a_correct_password_while_the_primary_stalls() {
-    simulate(Site::of(&[Own; 2]).after(Holds(1, Data::Partial)), async |run| {
-        stall_primary(run).await;
-        assert_eq!(run.members[0].connect().bind(FIRST_USER, CORRECT).await, Success(1));
-        for _ in 0..3 {
-            assert_eq!(run.members[0].connect().bind("uid=last", CORRECT).await, Response::Disconnected);
-            pass(10).await;
-        }
-    });
+fn a_standby_that_is_being_rebuilt_gets_no_client_for_two_minutes_without_the_primary() {
+    let sites = [(Site::of(&[Own; 2]), Data::Partial), (Site::of(&[Own; 2]).with_service_account(), Data::Empty)];
+    for ((site, data), fault) in sites.iter().flat_map(|site| [Refusing, Silent, Stalled, Busy].map(|it| (site, it))) {
+        simulate(site.clone(), async |run| {
+            pass(20).await;
+            run.apply(Holds(1, *data));
+            pass(20).await;
+            run.apply(Becomes(0, fault));
+            let has_reached_standby = |run: &Run| run.directory.binds.borrow().contains(&(1, FIRST_USER.to_owned()));
+            for second in 0..140 {
+                assert!(second > 120 || !has_reached_standby(run), "{data:?} {fault:?} {second}");
+                if second == 60 {
+                    assert_eq!(run.members[0].is_port_open(), matches!(fault, Stalled | Busy), "{data:?} {fault:?}");
+                }
+                if let Some(mut client) = run.members[0].try_connect() {
+                    tokio::task::spawn_local(async move { client.bind(FIRST_USER, &format!("{second}")).await });
+                }
+                pass(1).await;
+            }
+            assert!(has_reached_standby(run), "{data:?} {fault:?}");
+        });
+    }
 }
 
 #[test]
 fn an_old_password_is_tried_only_once_by_all_members_at_a_standby_that_hides_its_entries() {
     simulate(Site { members: 3, ..Site::of(&[Own; 2]) }.after(CloseToAnonymous(1)), async |run| {
-        stall_primary(run).await;
+        pass(20).await;
+        run.apply(Becomes(0, Refusing));
         for member in &run.members {
             assert_eq!(member.connect().bind("uid=phone", OLD).await, Response::Error(INVALID_CREDENTIALS));
             pass(1).await;
@@ -217,7 +232,7 @@ fn a_silent_server_does_not_delay_the_detection_of_an_empty_one_after_a_reload()
         }
         run.apply(Holds(2, Data::Partial));
         pass(11).await;
-        assert!(run.members[0].address(2).unwrap().lacks_entries());
+        assert!(run.members[0].address(2).unwrap().plan().lacks_entries());
     });
 }
 
@@ -230,7 +245,7 @@ fn a_discovered_server_stays_down_when_its_upstream_is_renamed() {
         while !run.is_applied() {
             pass(1).await;
         }
-        assert_eq!(run.members[0].settings.load().targets.iter().filter(|it| it.state.is_up()).count(), 1);
+        assert_eq!(run.members[0].settings.load().targets.iter().filter(|it| it.plan().is_up).count(), 1);
     });
 }
 
@@ -346,21 +361,6 @@ fn the_listener_stays_open_while_a_server_at_its_connection_limit_serves_an_exis
 }
 
 #[test]
-fn no_search_goes_to_a_standby_without_a_context_csn_until_a_request_has_failed_at_the_primary() {
-    simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)), async |run| {
-        pass(20).await;
-        run.apply(Becomes(0, Stalled));
-        pass(60).await;
-        let mut client = run.members[0].connect();
-        let slowness = async {
-            pass(4).await;
-            run.apply(Becomes(0, Up));
-        };
-        assert_eq!(tokio::join!(client.find_user(), slowness).0, Success(0));
-    });
-}
-
-#[test]
 fn the_listener_reopens_for_a_server_that_works_but_is_too_slow_for_the_health_checks() {
     for has_health_checks in [true, false] {
         let site = Site { has_health_checks, latency_milliseconds: 4_000, ..Site::of(&[Own]) };
@@ -398,27 +398,24 @@ fn a_search_waits_25_seconds_for_the_only_server_and_an_idle_client_stays_connec
     }
 }
 
-#[test]
-fn an_empty_result_from_a_possibly_incomplete_standby_is_withheld_until_a_search_finds_an_entry() {
-    for (data, expected) in [(Data::Partial, Response::Disconnected), (Data::Complete, Response::Error(NO_SUCH_OBJECT))]
-    {
-        simulate(Site::of(&[Own; 2]).after(LacksContextCsn(1)).after(Holds(1, data)), async |run| {
-            pass(20).await;
-            run.apply(Becomes(0, Stalled));
-            assert!(timeout(Duration::from_secs(6), run.members[0].connect().find_user()).await.is_err());
-            pass(24).await;
-            let mut first = run.members[0].connect();
-            let mut empty = pin!(first.read("ou=sudoers"));
-            assert!(timeout(Duration::from_secs(5), &mut empty).await.is_err());
-            let found = run.members[0].connect().find_user().await;
-            assert_eq!(found, if data == Data::Complete { Success(1) } else { Response::Disconnected });
-            assert_eq!(empty.await, expected);
-        });
-    }
-}
-
 fn service_account_failures(run: &Run) -> usize {
     run.directory.log.borrow().iter().filter(|(_, line)| matches!(line, Logged::ServiceAccountFailed { .. })).count()
+}
+
+#[test]
+fn a_slow_rejection_of_the_service_account_is_awaited_and_its_password_is_not_tried_again() {
+    for (rejection_seconds, members, expected) in [(2, 1, 1), (9, 3, 1), (12, 1, 1), (25, 1, 1), (12, 3, 2)] {
+        simulate(Site { rejection_seconds, members, ..Site::of(&[Own]) }.with_service_account(), async |run| {
+            pass(20).await;
+            run.apply(ChangePassword);
+            for second in 0..90 {
+                let mut client = run.members[second % members].connect();
+                tokio::task::spawn_local(async move { client.bind(&format!("uid=user{second},{BASE}"), OLD).await });
+                pass(1).await;
+            }
+            assert_eq!(service_account_failures(run), expected, "{rejection_seconds} s, {members} members");
+        });
+    }
 }
 
 /// Returns a site that uses server 0, and has two other servers without anonymous access.
@@ -491,6 +488,6 @@ fn a_failed_first_health_check_is_repeated_after_a_second() {
     simulate(Site::of(&[Own]).after(Becomes(0, Refusing)), async |run| {
         run.apply(Becomes(0, Up));
         pass(1).await;
-        assert!(run.members[0].settings.load().targets.iter().all(|it| it.state.health().has_served()));
+        assert!(run.members[0].settings.load().targets.iter().all(|it| it.plan().has_served));
     });
 }

@@ -12,8 +12,8 @@ use super::timeline::{Timeline, seconds};
 use crate::codec::code;
 
 /// How many connections a member may open in 30 seconds to a server that has been silent for 30 seconds: six health
-/// checks, three probes, and up to 15 for policy discovery and the test of a changed configuration.
-const CONNECTIONS_IN_OUTAGE: usize = 24;
+/// checks, and up to 15 for policy discovery and the test of a changed configuration.
+const CONNECTIONS_IN_OUTAGE: usize = 21;
 /// Without health checks or a working server, the requests of clients may try the server too.
 const CONNECTIONS_OF_CLIENTS: usize = 60;
 

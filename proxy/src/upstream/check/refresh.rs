@@ -130,12 +130,16 @@ mod tests {
         Change { before, after: Arc::new(after) }
     }
 
+    thread_local!(static DIALER: Dialer = Dialer::new(crate::clock::Clock::start()));
+
     fn listed(targets: &Targets, records: &[(u8, u16)]) -> Arc<Targets> {
-        change(targets, records).applied_to(targets).unwrap()
+        let changed = change(targets, records).applied_to(targets).unwrap();
+        DIALER.with(|dialer| changed.activate(&dialer.planner));
+        changed
     }
 
     fn order(targets: &Targets) -> Vec<String> {
-        targets.in_order(None, ProcessTick(0)).iter().map(|(target, _)| target.name.to_string()).collect()
+        targets.in_order(None).iter().map(|(target, _)| target.name.to_string()).collect()
     }
 
     #[test]
