@@ -203,7 +203,7 @@ docs: ## build the manual as a book in target/book (SERVE=1 serves it at http://
 	@deploy/book/build.sh $(if $(SERVE),serve,build)
 
 # By way of target/, so that a fault leaves the committed files as they are.
-generate: ## regenerate the schema, the charts' CRD and defaults, docs/configuration.md, and docs/reference.md
+generate: ## regenerate the schema, the charts' CRD and defaults, the failover plans, docs/configuration.md, and docs/reference.md
 	@.ci/need cargo cc
 	@$(BUILD) --bin bindproxy --bin bindproxy-operator
 	@mkdir -p target/generate
@@ -215,6 +215,7 @@ generate: ## regenerate the schema, the charts' CRD and defaults, docs/configura
 	@sed -E '/^ *(#|$$)/d' charts/bindproxy-operator/values.yaml > charts/bindproxy-operator/files/defaults.yaml
 	@cp target/generate/bindproxy.schema.json deploy/
 	@cp target/generate/{configuration,reference}.md docs/
+	@BINDPROXY_WRITE_PLANS=$$PWD/proxy/core/src/failover/plans.txt cargo test --locked --package bindproxy-core --lib failover::tests::table
 
 # Whoever has a cluster gives its KUBECONFIG and needs nothing of Kubernetes built but the command line tools.
 e2e: ## run the Kubernetes tests on the cluster in KUBECONFIG, or start a local cluster (KEEP=1 leaves it running; KUBERNETES=1.33.4; ARGS)

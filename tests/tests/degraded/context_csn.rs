@@ -2,7 +2,6 @@
 //! rejections carry no password policy control. An old password must still add only one failure to that server's count.
 
 use std::sync::OnceLock;
-use std::thread;
 
 use bindproxy_tests::crowd;
 use bindproxy_tests::directory_server_389::DirectoryServer389;
@@ -11,7 +10,7 @@ use bindproxy_tests::lab::names::Names;
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::ports;
 use bindproxy_tests::proxy::{Configuration, Proxy};
-use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::try_login;
@@ -35,7 +34,7 @@ fn server_389() -> &'static DirectoryServer389 {
     })
 }
 
-fn with_context_csn() -> Slapd {
+pub(crate) fn with_context_csn() -> Slapd {
     let server = slapd(Settings { provides_sync: true, ..Settings::default() });
     // The first write gives a provider its contextCSN.
     server.add_user("late", RIGHT);
@@ -93,11 +92,10 @@ fn failed_over_to(standby: &Endpoint, witness: &str) -> (Proxy, Slapd) {
     (proxy, primary)
 }
 
-/// Asserts that an old password adds only one failure at the standby. The proxy passes the rejection on to the client
-/// only if the standby shows that it has the account.
+/// Asserts that an old password adds only one failure at the standby, whether or not that shows the account.
 fn assert_counted_once(proxy: &Proxy, [shown, hidden]: &[String; 2], failures: impl Fn(&str) -> usize) {
     let seen = [shown, hidden].map(|dn| (old_password(proxy, dn), failures(dn)));
-    assert_eq!(seen, [([Some(49); ATTEMPTS], 1), ([None; ATTEMPTS], 1)]);
+    assert_eq!(seen, [([Some(49); ATTEMPTS], 1), ([Some(49); ATTEMPTS], 1)]);
     assert_eq!([shown, hidden].map(|dn| try_login(&proxy.endpoint(), dn, RIGHT)), [Some(0); 2]);
 }
 
@@ -130,30 +128,4 @@ fn an_old_password_counts_once_behind_a_standby_that_uses_the_remoteauth_overlay
     });
     let (proxy, _primary) = failed_over_to(&standby.endpoint(), &witness);
     assert_counted_once(&proxy, &phones, |dn| backend.failures(dn));
-}
-
-#[test]
-fn anonymous_clients_do_not_get_empty_search_results_from_a_standby_that_has_only_its_base_entry() {
-    let (mut primary, standby) = (with_context_csn(), slapd(Settings { is_empty: true, ..Settings::default() }));
-    front::add(&mut standby.admin(), SUFFIX, &[("objectClass", "domain")]);
-    let both = Configuration::in_front_of(&primary.endpoint()).upstream("standby", &standby.endpoint(), "priority: 1");
-    let proxy = both.section("upstreamPolicy", BRISK).start();
-    wait::until_true("the comparison", PATIENCE, || proxy.log().contains("lacks the contextCSN"));
-    // The standby answers a search at the suffix with success, and one at the user's DN with noSuchObject (32).
-    let bases = [SUFFIX, &Slapd::dn("late")];
-    let searches =
-        bases.map(|base| request::search(base, Scope::Subtree, &request::equals("uid", "late"), &["uid"], 0));
-    let result = |search: &[u8]| proxy.endpoint().try_connect().ok()?.try_code(search);
-    // The proxy withholds an empty result for a while before it closes the connection.
-    let results =
-        || thread::scope(|scope| searches.each_ref().map(|it| scope.spawn(|| result(it))).map(|it| it.join().unwrap()));
-
-    primary.lose_link("");
-    wait::until_true("both searches at the standby", 3 * PATIENCE, || {
-        let results = results();
-        assert!(results.iter().all(|result| matches!(result, None | Some(52))), "{results:?}");
-        bases.iter().all(|base| standby.logged(&format!("base=\"{base}\" scope=2")) > 0)
-    });
-    primary.reconfigure(&Settings { provides_sync: true, ..Settings::default() });
-    wait::until_true("the primary", PATIENCE, || results() == [Some(0); 2]);
 }

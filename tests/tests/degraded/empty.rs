@@ -81,7 +81,7 @@ fn an_old_password_reaches_the_directory_once_after_an_empty_server_has_its_entr
 #[test]
 fn failures_cached_from_an_empty_server_are_cleared_at_all_members_when_the_server_is_skipped() {
     let first = empty();
-    let second = slapd(Settings::default());
+    let mut second = slapd(Settings::default());
     let scratch = Scratch::new("members");
     let cluster = Cluster::new(scratch.path(), "sick", 2);
     let start = |configuration: Configuration, number| {
@@ -90,7 +90,9 @@ fn failures_cached_from_an_empty_server_are_cleared_at_all_members_when_the_serv
     // This member uses only the server that has entries, so any failure in its cache has come by gossip.
     let other = start(Configuration::in_front_of(&second.endpoint()), 1);
     second.process().freeze();
-    let proxy = start(two(&first, &second).section("upstreamPolicy", BRISK), 0);
+    // The servers have the same priority. Without a service account, an empty primary would keep its clients.
+    let equals = Configuration::in_front_of(&first.endpoint()).upstream("second", &second.endpoint(), "");
+    let proxy = start(equals.section("upstreamPolicy", BRISK), 0);
     let dn = Slapd::dn("person-0");
     assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 49);
     other.wait_for_gauge("bindproxy_cache_entries", &[], 1.0);
@@ -107,6 +109,8 @@ fn failures_cached_from_an_empty_server_are_cleared_at_all_members_when_the_serv
 
     first.fill();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 0.0);
+    second.stop();
+    proxy.wait_for_gauge("bindproxy_upstream_up", &[("upstream", "second")], 0.0);
     assert_eq!((login(&proxy.endpoint(), &dn, RIGHT), first.binds(&dn)), (0, 2));
 }
 
@@ -137,7 +141,8 @@ fn correct_passwords_work_again_once_the_only_server_that_is_not_empty_has_resta
     let first = empty();
     let mut second = slapd(Settings::default());
     let slow_return = "healthCheck: {intervalSeconds: 1, successThreshold: 6}";
-    let proxy = two(&first, &second).section("upstreamPolicy", slow_return).start();
+    let scratch = Scratch::new("restart");
+    let proxy = with_service_account(two(&first, &second), &scratch).section("upstreamPolicy", slow_return).start();
     let log_in = || try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT);
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
     second.stop();
@@ -151,7 +156,8 @@ fn correct_passwords_work_again_once_the_only_server_that_is_not_empty_has_resta
 fn the_explain_command_reads_the_account_from_a_server_that_is_not_empty() {
     let first = empty();
     let second = slapd(Settings::default());
-    let proxy = two(&first, &second).section("upstreamPolicy", BRISK).section("directory", "").start();
+    let scratch = Scratch::new("explain");
+    let proxy = with_service_account(two(&first, &second), &scratch).section("upstreamPolicy", BRISK).start();
     proxy.wait_for_gauge("bindproxy_upstream_sick", &MISSING, 1.0);
     let (_, explained) = ask(&proxy, "person-0");
     assert_eq!(explained["person"]["dn"], Slapd::dn("person-0"), "{explained}");

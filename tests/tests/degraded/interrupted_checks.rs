@@ -26,7 +26,7 @@ fn a_login_waits_for_a_primary_that_pauses_during_its_health_check() {
 
 #[test]
 fn a_login_waits_for_a_primary_that_pauses_before_the_health_check_tests_the_service_account() {
-    pause_during_check(with_service_account, "it rejects the account directory.bindDN, which another server accepts");
+    pause_during_check(with_service_account, "it rejects the account directory.bindDN");
 }
 
 #[test]
@@ -40,7 +40,10 @@ fn a_stalled_server_is_preferred_to_an_empty_one_of_any_priority() {
             other => other == op::BIND_REQUEST,
         });
         let front = Front::before(complete.endpoint(), stall.clone());
-        let proxy = Configuration::default()
+        let scratch = Scratch::new("stalled");
+        // Only the service account can tell an empty primary from one that hides its entries.
+        let plain = Configuration::default();
+        let proxy = if priority == 0 { with_service_account(plain, &scratch) } else { plain }
             .upstream("complete", &front.endpoint(), "priority: 1")
             .upstream("empty", &empty.endpoint(), &format!("priority: {priority}"))
             .section("upstreamPolicy", "requestTimeoutSeconds: 3, healthCheck: {intervalSeconds: 1}")

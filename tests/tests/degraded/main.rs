@@ -22,6 +22,7 @@ mod password_change;
 mod pauses;
 mod programs;
 mod promotion;
+mod rebuilding;
 mod reopening;
 mod reports;
 mod restarts;

@@ -13,7 +13,7 @@ use bindproxy_tests::{crowd, front, ports, process, request};
 use crate::server::{RIGHT, slapd};
 use crate::site::with_service_account;
 
-fn command(proxy: &Proxy, arguments: &[&str]) -> (bool, String) {
+pub(crate) fn command(proxy: &Proxy, arguments: &[&str]) -> (bool, String) {
     let (status, output) =
         process::outcome(Command::new(proxy::binary()).args(arguments).arg("--config").arg(proxy.file()));
     (status.success(), output)

@@ -57,7 +57,6 @@ fn the_check_command_warns_of_a_skipped_server_in_the_same_words_as_the_proxy() 
     let strict = || Settings { access: vec!["to * by users read by * none".to_owned()], ..Settings::default() };
     let copied = || Settings { provides_sync: true, ..Settings::default() };
     for (first, second, has_service_account, expected) in [
-        (strict(), Settings::default(), false, "it does not show the entry dc=example,dc=org"),
         (Settings { is_empty: true, ..strict() }, strict(), true, "it rejects the account directory.bindDN"),
         (Settings::default(), copied(), false, "dc=example,dc=org lacks the contextCSN"),
     ] {
@@ -85,9 +84,17 @@ fn the_check_command_warns_if_a_suffix_has_entries_on_only_one_of_two_servers() 
     assert_eq!(warnings(&server), [""; 0]);
     let warnings = warnings(&empty);
     assert!(
-        matches!(&warnings[..], [only] if only.contains("if clients use") && only.contains("o=guests")),
+        matches!(&warnings[..], [only] if only.contains("the proxy uses it, although") && only.contains("o=guests")),
         "{warnings:?}"
     );
+}
+
+#[test]
+fn the_check_command_warns_of_a_primary_that_is_used_although_it_shows_no_entries() {
+    let (empty, standby) = (slapd(Settings { is_empty: true, ..Settings::default() }), slapd(Settings::default()));
+    let warnings = health_warnings(&two(&empty.endpoint(), &standby).start());
+    let expected = "health of first: the proxy uses it, although it does not show the entry dc=example,dc=org";
+    assert!(matches!(&warnings[..], [only] if only.contains(expected)), "{warnings:?}");
 }
 
 #[test]

@@ -1,9 +1,8 @@
-//! A suffix that one server cannot serve causes a failover only if clients use that suffix.
+//! One suffix among several causes a failover only if it is among the base DNs.
 
 use bindproxy_tests::request::{self, Scope};
-use bindproxy_tests::slapd::{GUEST, SecondSuffix, Settings, Slapd};
-use bindproxy_tests::stale_device::{login, try_login};
-use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::slapd::{GUEST, SUFFIX, SecondSuffix, Settings, Slapd};
+use bindproxy_tests::stale_device::login;
 
 use crate::harmless::{during_checks, is_degraded, two};
 use crate::server::{RIGHT, slapd};
@@ -14,7 +13,7 @@ pub(crate) fn empty_and_filled() -> [Slapd; 2] {
 }
 
 #[test]
-fn a_primary_with_one_empty_database_is_used_until_a_user_logs_in_below_that_suffix() {
+fn a_primary_with_one_empty_database_stays_in_use() {
     let [primary, standby] = empty_and_filled();
     let (proxy, dn) = (two(&primary.endpoint(), &standby).start(), Slapd::dn("person-0"));
     let search = request::search(GUEST, Scope::Base, &request::present("sn"), &["sn"], 0);
@@ -23,8 +22,17 @@ fn a_primary_with_one_empty_database_is_used_until_a_user_logs_in_below_that_suf
         assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), 0);
     });
     assert_eq!((standby.binds(&dn), is_degraded(&proxy)), (0, false), "{}", proxy.log());
+}
 
-    assert_eq!(login(&proxy.endpoint(), &Slapd::dn("person-1"), RIGHT), 0);
-    wait::until_true("the guest", PATIENCE, || try_login(&proxy.endpoint(), GUEST, RIGHT) == Some(0));
+#[test]
+fn a_standby_with_one_empty_database_is_degraded_only_if_that_suffix_is_a_base_dn() {
+    let [standby, primary] = empty_and_filled();
+    let proxy = two(&primary.endpoint(), &standby).start();
+    during_checks(&standby, || {});
+    assert!(!is_degraded(&proxy), "{}", proxy.log());
+
+    let bases = format!("baseDNs: ['{SUFFIX}', o=guests]");
+    let proxy = two(&primary.endpoint(), &standby).section("directory", &bases).start();
+    proxy.wait_for_gauge("bindproxy_upstream_sick", &[("upstream", "second")], 1.0);
     assert!(proxy.log().contains("it does not show the entry o=guests"), "{}", proxy.log());
 }

@@ -6,8 +6,8 @@ use crate::time::ProcessTick;
 
 use bindproxy_config::HealthCheck;
 
-/// While a server is down, one client per interval may try it, if nothing else would notice in time that it is back.
-/// Then only that client waits for a server that is still down, instead of all clients.
+/// While a relay's target is down, one client per interval may try it. Then only that client waits for a target
+/// that is still down, instead of all clients.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

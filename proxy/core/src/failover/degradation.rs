@@ -78,7 +78,7 @@ impl fmt::Display for Diagnosis {
                  other servers"
             ),
             (Degradation::Empty, None) => {
-                f.write_str("it lacks the account directory.bindDN; unless it is a new replica, add that account to it")
+                f.write_str("it rejects the account directory.bindDN; unless it is a new replica, add that account to it")
             }
             (Degradation::Incomplete, _) => write!(f, "{base} lacks the contextCSN that marks a complete copy"),
             (Degradation::BindsFail(code), _) => write!(f, "binds are answered with result {code}"),

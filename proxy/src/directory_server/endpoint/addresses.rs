@@ -3,12 +3,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use super::after_refusal::AfterRefusal;
 use super::distance::{Distance, SafeIdleTime};
@@ -28,8 +29,10 @@ pub struct Address {
     pub socket: Option<SocketAddr>,
     pub(in crate::directory_server) health: Mutex<AddressHealth>,
     pub(in crate::directory_server) plan: ArcSwap<AddressPlan>,
-    /// Locked by the health check in flight. True if the last one has found the port closed.
-    pub(crate) check_in_flight: tokio::sync::Mutex<bool>,
+    /// Has one permit, which the health check in flight holds.
+    pub(crate) check_turn: Semaphore,
+    /// True if the last health check has found the port closed.
+    pub(crate) was_port_closed: AtomicBool,
     /// The number of connections to this address that serve clients.
     connections: AtomicU32,
     /// When a connection that serves clients last received something.
@@ -79,7 +82,8 @@ impl Address {
             socket,
             health: Mutex::default(),
             plan: ArcSwap::default(),
-            check_in_flight: false.into(),
+            check_turn: Semaphore::new(1),
+            was_port_closed: false.into(),
             connections: AtomicU32::new(0),
             last_heard: AtomicU64::new(0),
             last_break: AtomicU64::new(0),

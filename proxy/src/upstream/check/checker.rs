@@ -1,9 +1,10 @@
 //! Decides when the servers are checked.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::failover::{Reach, Tier};
+use bindproxy_core::failover::Tier;
 use bindproxy_core::time::ProcessTick;
 use futures_util::future::join_all;
 
@@ -70,7 +71,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             let addresses =
                 needed.clone().flat_map(|it| it.state.addresses.listed().into_iter().map(move |at| (it, at)));
             let closed: Vec<_> =
-                addresses.filter(|(_, it)| matches!(it.plan().reach, Reach::Refusing | Reach::Full)).collect();
+                addresses.filter(|(_, it)| it.was_port_closed.load(Ordering::Relaxed)).collect();
             let pause = if is_requested { REQUESTED_INTERVAL } else { OUTAGE_INTERVAL };
             if now >= last_outage_round.after(pause) {
                 if !is_cut_off {
@@ -86,7 +87,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
                     tokio::spawn(async move { round.check_address(&target, address, Pace::ClosedPort).await });
                 }
             }
-            wake_at = wake_at.min(if closed.is_empty() { last_outage_round.after(pause) } else { next_repeat });
+            wake_at = wake_at.min(next_repeat);
         }
         drop((round, targets));
         tokio::select! {

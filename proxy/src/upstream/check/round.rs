@@ -8,6 +8,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::failover::{Failure, Observation, Reach, Source, Tier};
@@ -43,7 +44,7 @@ pub enum Pace {
     /// No server works. The check waits as long as a client would, so that even a slow server reopens the proxy's port.
     /// Its timeout counts toward no threshold, because the regular checks count meanwhile.
     Outage,
-    /// The same, unless the address is known to do something else than refuse TCP connections. No failure counts.
+    /// The same, and the last check has found the port closed. No failure counts.
     ClosedPort,
 }
 
@@ -120,19 +121,20 @@ impl Round {
             }
             counts.then_some(Err(error))
         };
-        let mut was_port_closed = match pace {
-            Pace::Regular => match tokio::time::timeout(self.limit(), address.check_in_flight.lock()).await {
-                Ok(turn) => turn,
+        let _turn = match pace {
+            Pace::Regular => match tokio::time::timeout(self.limit(), address.check_turn.acquire()).await {
+                Ok(turn) => turn.ok()?,
                 // The check in flight has read the rootDSE, and is reading the base entries.
                 Err(_) if address.plan().reach == Reach::Answering => return None,
                 Err(_) => return fail(ConnectError::Timeout(self.limit()).into()),
             },
-            Pace::Outage => address.check_in_flight.try_lock().ok().filter(|_| address.plan().tier != Tier::Skipped)?,
-            Pace::ClosedPort => address.check_in_flight.try_lock().ok().filter(|was_closed| **was_closed)?,
+            Pace::Outage | Pace::ClosedPort if address.plan().tier == Tier::Skipped => return None,
+            Pace::Outage | Pace::ClosedPort => address.check_turn.try_acquire().ok()?,
         };
         let began = self.dialer.clock.now();
         let read = self.read_root(target, &address, pace).await;
-        *was_port_closed = matches!(&read, Err(CheckError::Connect(error)) if error.is_port_closed());
+        let is_port_closed = matches!(&read, Err(CheckError::Connect(error)) if error.is_port_closed());
+        address.was_port_closed.store(is_port_closed, Ordering::Relaxed);
         let (mut connection, root) = match read {
             Ok(read) => read,
             Err(error) => return fail(error),

@@ -151,24 +151,6 @@ impl Day {
         let idle = [idle_before, IdleTraffic::during(site.servers, IDLE)];
 
         let (rounds, stranded) = office.into_results();
-        if self.access == Access::StricterPrimary {
-            let returns =
-                rounds.iter().filter(|it| it.habit.writes() && it.proxied.had_failed && it.proxied.new_login.is_some());
-            let returns: Vec<_> = returns.map(|it| it.proxied.logged_in).collect();
-            // A primary that is down cannot show that it works, so the first reconnect of a client whose write was
-            // rejected may come too early to show it.
-            let until_proof = |start| {
-                let first = returns.iter().copied().filter(|at| *at > start).min()?;
-                let absences =
-                    [&events.primary_away, &events.lone_silences, &events.total_silences].into_iter().flatten();
-                let in_the_way = absences.filter(|away| away.start <= first && start <= away.end);
-                Some(
-                    start..in_the_way.map(|away| away.end + time_to_return(self.has_checks)).fold(first, Duration::max),
-                )
-            };
-            let starts = events.proxy_away.iter().map(|away| away.end).chain([Duration::ZERO]);
-            events.unproven = starts.filter_map(until_proof).collect();
-        }
         let (mut tally, mut harm) = (Tally::new(), Vec::new());
         for round in rounds {
             let verdict = judge(&round, &events, self.has_checks);

@@ -40,10 +40,6 @@ pub(super) struct Events {
     pub(super) primary_away: Vec<Range<Duration>>,
     /// From the moment at which the proxy is told to stop, until it is ready again.
     pub(super) proxy_away: Vec<Range<Duration>>,
-    /// If the primary's access rules hide more from the proxy than the standby's do, the primary looks empty until a
-    /// login succeeds there. These are the periods from each start of the proxy to the end of the first login that
-    /// could show that the primary works.
-    pub(super) unproven: Vec<Range<Duration>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,14 +54,11 @@ pub(super) enum Verdict {
     InProgressInSilence,
     /// A single proxy takes no connections while it restarts.
     ProxyAway,
-    /// The proxy's port stays closed until a probe has found that the only server is back.
+    /// The proxy's port stays closed until a health check has found that the only server is back.
     PortStillClosed,
     /// A client that was sent to the read-only standby while the primary was down has its first write rejected. If it
     /// never pauses, its next writes are rejected too, until it is disconnected.
     FirstWriteAtStandby,
-    /// A write is rejected at the standby just after the proxy's start, while a primary whose access rules hide more
-    /// than the standby's still looks empty.
-    FirstWriteAfterStart,
     Harmed,
 }
 
@@ -96,8 +89,6 @@ pub(super) fn judge(round: &Round, events: &Events, has_checks: bool) -> Verdict
         Verdict::Harmed
     } else if !has_failed && !has_lost_login {
         Verdict::NoWorse
-    } else if events.unproven.iter().any(|unproven| is_excused(unproven, Duration::ZERO)) {
-        Verdict::FirstWriteAfterStart
     } else if events.primary_away.iter().any(|away| is_excused(away, time_to_return(has_checks))) {
         Verdict::FirstWriteAtStandby
     } else if proxied.result == Err(Fault::Disconnected) && events.proxy_away.iter().any(overlaps) {
