@@ -356,15 +356,17 @@ impl ServiceAccount {
         };
         let answered: Result<_, ExchangeError> = tokio::time::timeout(limit, exchange).await.unwrap_or(Ok(None));
         let (sent, answer) = answered?.ok_or(ExchangeError::Timeout(limit))?;
-        self.take_answer(awaited.connection, sent, answer).await
+        self.take_answer(awaited.connection, sent, answer, REFUSAL_DIAGNOSIS_TIMEOUT).await
     }
 
-    /// Records the answer to a login. Returns the lease after a success.
+    /// Records the answer to a login, and takes up to `limit` to tell the other members of a rejection. Returns the
+    /// lease after a success.
     pub(super) async fn take_answer(
         &self,
         connection: &mut UpstreamConnection,
         SentLogin { login, group, mut lease, .. }: SentLogin,
         (result, verdict): (u32, Option<Verdict>),
+        limit: Duration,
     ) -> Result<Lease, ReadError> {
         let (login, name) = (&*login, &login.account.name);
         let (server, refusal) = (ServerKey::of(connection), Refusal::of(result, verdict.as_ref()));
@@ -398,7 +400,7 @@ impl ServiceAccount {
         if !refusal.may_count() {
             return Err(ReadError::CredentialsRefused(refusal));
         }
-        let deadline = self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT);
+        let (deadline, report_by) = (self.deadline(REFUSAL_DIAGNOSIS_TIMEOUT), self.deadline(limit));
         let lacks_account = self.lacks_account(connection, name, verdict.as_ref(), deadline).await;
         // If an empty slapd stalls or restarts before its rejection can be diagnosed, that rejection must not
         // permanently stop the service account's logins at its group of servers.
@@ -414,7 +416,7 @@ impl ServiceAccount {
         }
         let report = match lease.report.take() {
             Some(report) => Some(report),
-            None => self.ask_members(login, &server, group, deadline).await.ok().flatten(),
+            None => self.ask_members(login, &server, group, report_by).await.ok().flatten(),
         };
         if let Some(report) = report {
             report(connection.target.name.clone(), result);

@@ -3,11 +3,13 @@
 //! The directory counts a login whether or not the proxy waits. If a slow rejection were not recorded, each account read
 //! would try the password again, and together they would lock the service account.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bindproxy_core::failover::Reach;
 use bindproxy_core::store::Verdict;
+use futures_util::FutureExt as _;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ServiceAccount;
@@ -73,10 +75,16 @@ impl SentLogin {
             }
         };
         let login = self.login.clone();
-        if let Some(answer) = answer {
-            let _ = service_account.take_answer(&mut connection, self, answer).await;
-        }
+        // Another member may be waiting for the same slow rejection, and holds the lease that a report needs.
+        let patience = MAX_TIMEOUTS * service_account.request_timeout;
+        let mut taken =
+            pin!(async { service_account.take_answer(&mut connection, self, answer?, patience).await.ok() });
+        // The first poll records the answer. Other logins need not wait while a rejection is diagnosed and reported.
+        let is_done = (&mut taken).now_or_never().is_some();
         login.unanswered.lock().extract_if(.., |it| *it == server).next();
+        if !is_done {
+            taken.await;
+        }
     }
 }
 

@@ -13,7 +13,7 @@ use super::inquiry::Inquiry;
 use super::inspection::Depth;
 use super::{ReadError, ServiceAccount, TimeBudget, access};
 use crate::codec::code;
-use crate::codec::search::Search;
+use crate::codec::search::{Entry, Search};
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection};
 
 /// The result of the last policy discovery (survey) at an upstream.
@@ -252,11 +252,57 @@ impl ServiceAccount {
         })?;
         let unknown =
             if policy_discovery::is_lightweight(root) { ReadError::Lightweight } else { ReadError::UnknownDirectory };
-        let mut directory = policy_discovery::begin(root, &self.configured, answered_at).ok_or(unknown)?;
+        let begin = |root: &Entry| policy_discovery::begin(root, &self.configured, answered_at);
+        let directory = begin(root).ok_or(unknown)?;
+        match self.inspect(connection, root, directory, depth, deadline).await {
+            // One failing suffix causes no failover, so it must not fail the account reads below the others. But if
+            // they have no accounts, the server would seem to hide them, and its accounts would lose their protection.
+            Err(error @ ReadError::Failed(_)) => {
+                let Some(root) = self.without_failing_suffixes(connection, root, deadline).await? else {
+                    return Err(error);
+                };
+                let directory = begin(&root).ok_or(ReadError::UnknownDirectory)?;
+                let directory = self.inspect(connection, &root, directory, depth, deadline).await?;
+                if directory.readable.is_ok() { Ok(directory) } else { Err(error) }
+            }
+            found => found,
+        }
+    }
+
+    async fn inspect(
+        &self,
+        connection: &mut UpstreamConnection,
+        root: &Entry,
+        mut directory: Directory,
+        depth: Depth,
+        deadline: ProcessTick,
+    ) -> Result<Directory, ReadError> {
         directory.is_global_catalog =
             directory.kind.has_global_catalog() && matches!(connection.target.endpoint.port(), Some(3268 | 3269));
         let mut inquiry = Inquiry { service_account: self, connection, deadline, directory: Arc::new(directory) };
         inquiry.inspect(root, depth).await?;
         Ok(Arc::unwrap_or_clone(inquiry.directory))
+    }
+
+    /// Returns the rootDSE with only the suffixes that work, or `None` if all or none of them do.
+    async fn without_failing_suffixes(
+        &self,
+        connection: &mut UpstreamConnection,
+        root: &Entry,
+        deadline: ProcessTick,
+    ) -> Result<Option<Entry>, ReadError> {
+        let (all, mut working) = (policy_discovery::suffixes(root), Vec::new());
+        for suffix in all.iter().filter(|_| all.len() > 1) {
+            let answer = self.search(connection, Search::of_entry(suffix, &["1.1"]), deadline).await?;
+            if !matches!(answer.code, code::BUSY | code::UNAVAILABLE | code::OTHER) {
+                working.push(suffix.as_bytes().to_vec());
+            }
+        }
+        Ok((1..all.len()).contains(&working.len()).then(|| {
+            let mut root = root.clone();
+            root.attributes.retain(|(name, _)| !name.eq_ignore_ascii_case("namingContexts"));
+            root.attributes.push(("namingContexts".to_owned(), working));
+            root
+        }))
     }
 }

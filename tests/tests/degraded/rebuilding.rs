@@ -62,7 +62,9 @@ fn a_job_gets_no_short_list_from_a_standby_that_is_being_rebuilt_until_the_prima
     assert!(!proxy.log().contains("no longer degraded"), "{}", proxy.log());
     wait::until_true("the standby", PATIENCE, || listed(&proxy) == Some(2));
     primary.start_again();
-    wait::until_true("the primary", PATIENCE, || try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0));
+    wait::until_true("the primary", PATIENCE, || {
+        try_login(&proxy.endpoint(), &Slapd::dn("person-0"), RIGHT) == Some(0)
+    });
 }
 
 #[test]

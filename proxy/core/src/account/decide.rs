@@ -88,7 +88,9 @@ impl CurrentVersion {
         if version == current && self.is_conclusive {
             return Some(true);
         }
-        (!is_same(version, current)).then_some(false)
+        // A server that does not show the account shows no password change either. It may only hide the account, and
+        // would then count the old password again.
+        (!is_same(version, current) && current != PasswordVersion::NO_ACCOUNT).then_some(false)
     }
 }
 
@@ -409,6 +411,8 @@ pub(crate) mod tests {
             ("not counted, TTL over", remembered(for_ttl(known), true, 0), read(5), Retry),
             ("not counted, changed", remembered(for_ttl(known), false, 0), read(6), NewChance),
             ("no account", remembered(nobody, false, 0), CurrentVersion::NOBODY, Refuse),
+            ("hidden at this server", remembered(known, false, 0), CurrentVersion::NOBODY, Refuse),
+            ("hidden, TTL over", remembered(known, true, 0), CurrentVersion::NOBODY, Retry),
             ("a new account", remembered(nobody, false, 0), read(0), NewChance),
         ] {
             assert_eq!(repeated(&remembered, current_version), decision, "{why}");

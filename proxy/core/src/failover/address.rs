@@ -174,6 +174,12 @@ impl AddressHealth {
         self.withdrawal.take_due(plan.lacks_entries() && plan.has_better)
     }
 
+    /// Returns the failed binds to withdraw when a reload removes the server. It may have lost its entries since the last
+    /// check, and no later check would show that.
+    pub fn remove(&mut self, plan: &AddressPlan) -> Option<ProvisionalFailures> {
+        self.checks.is_some().then(|| self.withdrawal.take_unjudged(plan.lacks_entries()))
+    }
+
     /// Returns since when neither a check nor a client has had an answer. `last_heard` is that of the clients.
     pub(super) fn silent_since(&self, last_heard: ProcessTick) -> ProcessTick {
         let began = match (&self.checks, self.outage) {

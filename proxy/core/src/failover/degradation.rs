@@ -77,9 +77,9 @@ impl fmt::Display for Diagnosis {
                 "it does not show the entry {base}; unless it is a new replica, give it the same access rules as the \
                  other servers"
             ),
-            (Degradation::Empty, None) => {
-                f.write_str("it rejects the account directory.bindDN; unless it is a new replica, add that account to it")
-            }
+            (Degradation::Empty, None) => f.write_str(
+                "it rejects the account directory.bindDN; unless it is a new replica, add that account to it",
+            ),
             (Degradation::Incomplete, _) => write!(f, "{base} lacks the contextCSN that marks a complete copy"),
             (Degradation::BindsFail(code), _) => write!(f, "binds are answered with result {code}"),
             (Degradation::BindsUnanswered(limit), _) => {

@@ -39,6 +39,15 @@ impl Withdrawal {
         self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));
     }
 
+    /// Returns the failed binds that no check will judge any more, because the server is removed.
+    pub(super) fn take_unjudged(&mut self, lacks_entries: bool) -> ProvisionalFailures {
+        if !lacks_entries {
+            self.earlier = ProvisionalFailures::default();
+        }
+        self.withdraw_all();
+        self.due.take().unwrap_or_default()
+    }
+
     /// `is_replaced` is true while the server lacks entries, and another one gets its clients.
     pub(super) fn take_due(&mut self, is_replaced: bool) -> Option<ProvisionalFailures> {
         let is_new = !std::mem::replace(&mut self.was_replaced, is_replaced);

@@ -16,7 +16,7 @@ use super::distance::{Distance, SafeIdleTime};
 use crate::codec::bind::{Bind, Method};
 use bindproxy_core::failover::view::BindAnswer;
 use bindproxy_core::failover::{AddressHealth, AddressPlan, Reach};
-use bindproxy_core::store::ProvisionalFailure;
+use bindproxy_core::store::{ProvisionalFailure, ProvisionalFailures};
 
 /// The resolution of `last_heard`. All workers update it, so writing it for every answer would make them contend for
 /// it.
@@ -102,6 +102,11 @@ impl Address {
 
     pub fn note_provisional_failure(&self, failure: ProvisionalFailure) {
         self.health.lock().note_provisional_failure(failure);
+    }
+
+    /// Returns the failed binds to withdraw when a reload removes the server.
+    pub fn take_unjudged_failures(&self) -> Option<ProvisionalFailures> {
+        self.health.lock().remove(&self.plan())
     }
 
     /// Asks the next health check to send a test bind below the same base as `bind`, unless the server has checked the

@@ -89,13 +89,15 @@ impl Reloader {
         }
     }
 
-    /// Removes from the negative cache the failures at removed servers that have never authenticated a user, and so may
-    /// have been configured by mistake. This applies only to a reload: DNS omits working servers all the time, and
-    /// their failures are real.
+    /// Removes from the negative cache the failures at removed servers that may have lacked the accounts: they have
+    /// never authenticated a user, or have not been checked since. This applies only to a reload: DNS omits working
+    /// servers all the time, and their failures are real.
     fn withdraw_failures_of(&self, removed: &[Arc<Target>]) {
         let gate = &self.shared.gate;
         for target in removed {
-            if let Some(failures) = target.state.probation.take_failures() {
+            let addresses = target.state.addresses.all();
+            let unjudged = addresses.iter().filter_map(|address| address.take_unjudged_failures());
+            for failures in target.state.probation.take_failures().into_iter().chain(unjudged) {
                 gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
             }
         }

@@ -17,6 +17,8 @@ const FAILOVER_SECONDS: u64 = 30;
 const LAST_RESORT_SECONDS: u64 = 45;
 /// Enough time for the health checks to detect an empty server.
 const DETECTION_SECONDS: u64 = 18;
+/// A server that is being rebuilt waits for two minutes from the time at which the others count as gone.
+const REBUILD_SECONDS: u64 = 120 + FAILOVER_SECONDS + 5;
 const UNLISTED_SECONDS: u64 = 300;
 /// The proxy waits for a paused server until 25 s after the start of the last answered health check, so for at least
 /// this long.
@@ -85,6 +87,12 @@ struct History {
     /// Logins may have proven that the server hides its entries. To anonymous checks, it looks the same after it has
     /// lost them.
     has_hidden_entries: bool,
+    /// Seconds for which the server has been up, and has shown all entries to the checks.
+    complete: u64,
+    /// It has lacked or hidden entries, and the checks have not had time to see them since.
+    may_seem_incomplete: bool,
+    /// Seconds for which the server has been unreachable, or not in use.
+    absent: u64,
 }
 
 pub struct Oracle {
@@ -189,7 +197,15 @@ impl Oracle {
     }
 
     fn check_ports(&self, run: &Run) -> Result<(), Violation> {
-        let has_reachable_server = self.histories.iter().any(|it| it.reachable >= 1 && it.in_use > 1);
+        // A server that the checks have seen incomplete waits for the others, and keeps no port open meanwhile.
+        let may_get_clients = |own: usize| {
+            let mut others = self.histories.iter().enumerate().filter(|(other, _)| *other != own);
+            let has_waited = others.all(|(_, it)| it.absent > REBUILD_SECONDS.min(self.now - 1));
+            !self.histories[own].may_seem_incomplete || has_waited
+        };
+        let is_reachable =
+            |(number, it): (usize, &History)| it.reachable >= 1 && it.in_use > 1 && may_get_clients(number);
+        let has_reachable_server = self.histories.iter().enumerate().any(is_reachable);
         let is_outage = self.histories.iter().all(|it| it.unreachable > FAILOVER_SECONDS)
             && self.now > self.last_event + FAILOVER_SECONDS;
         if has_reachable_server && !run.members.iter().all(Member::is_port_open) {
@@ -218,11 +234,15 @@ impl Oracle {
             let works = is_up && server.data == Data::Complete;
             let is_valid = works && server.is_listed && (!server.is_closed || self.site.has_correct_password());
             count(&mut it.valid, is_valid, step);
+            let is_shown = server.data == Data::Complete && (!server.is_closed || can_log_in);
+            count(&mut it.complete, is_up && is_shown, step);
+            it.may_seem_incomplete = !is_shown || (it.may_seem_incomplete && it.complete <= DETECTION_SECONDS);
             count(&mut it.healthy, works && (!server.is_closed || can_log_in), step);
             let is_reachable = !matches!(server.condition, Condition::Refusing | Condition::Silent);
             count(&mut it.reachable, is_reachable, step);
             count(&mut it.unreachable, !is_reachable, step);
             count(&mut it.in_use, run.members.iter().all(|member| member.address(number).is_some()), step);
+            count(&mut it.absent, !is_reachable || it.in_use == 0, step);
             count(&mut it.configured, server.is_configured, step);
             count(&mut it.removed, !server.is_configured && is_applied, step);
             let is_unlisted = !server.is_listed || (it.in_use == 0 && it.unlisted > 0);
@@ -317,8 +337,8 @@ impl Oracle {
         // check of the new servers.
         let is_overtaken = self.has_edit && password >= self.first_password;
         let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
-        // The other members wait for a slow rejection only for the request timeout.
-        let attempts = attempts + if self.site.rejection_seconds > 10 && self.site.members > 1 { 2 } else { 0 };
+        // Logins at other servers and members wait for a slow rejection only for the request timeout.
+        let attempts = attempts + if self.site.rejection_seconds > 10 { 2 } else { 0 };
         let rejections = &self.rejections[&password];
         let mut allowed = attempts + usize::from(self.may_be_behind(password));
         let mut last_move = 0;

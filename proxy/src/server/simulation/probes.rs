@@ -22,8 +22,13 @@ fn a_silent_address_has_only_one_check_in_flight() {
             let before = run.directory.connections.borrow().len();
             pass(30).await;
             assert!(!run.members[0].is_port_open());
-            // Each check waits for 10 seconds.
-            assert_eq!(run.directory.connections.borrow().len() - before, 3 * addresses);
+            for server in 0..addresses {
+                let connections = run.directory.connections.borrow();
+                let times: Vec<_> = connections[before..].iter().filter(|(_, at)| *at == server).collect();
+                assert!(times.len() >= 3, "{times:?}");
+                // No check gives up sooner than the connect timeout.
+                assert!(times.windows(2).all(|it| it[1].0 - it[0].0 >= Duration::from_secs(3)), "{times:?}");
+            }
         });
     }
 }

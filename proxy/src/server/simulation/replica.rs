@@ -115,7 +115,8 @@ impl Replica {
             let hash = blake3::hash(name.as_bytes()).to_hex();
             let id = format!("00000000-0000-4000-8000-{}", &hash[..12]);
             let uid = name.split(['=', ',']).nth(1).unwrap();
-            let attributes = [("objectClass", "inetOrgPerson"), ("uid", uid), ("entryUUID", &id)];
+            let attributes =
+                [("objectClass", "inetOrgPerson"), ("objectClass", "person"), ("uid", uid), ("entryUUID", &id)];
             let entry = Entry::new(name, &attributes).with_password(password);
             self.directory.put(Entry { password_changed: Some(Duration::ZERO), ..entry });
         }

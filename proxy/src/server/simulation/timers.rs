@@ -178,7 +178,7 @@ fn a_standby_that_is_being_rebuilt_gets_no_client_for_two_minutes_without_the_pr
             pass(20).await;
             run.apply(Becomes(0, fault));
             let has_reached_standby = |run: &Run| run.directory.binds.borrow().contains(&(1, FIRST_USER.to_owned()));
-            for second in 0..140 {
+            for second in 0..155 {
                 assert!(second > 120 || !has_reached_standby(run), "{data:?} {fault:?} {second}");
                 if second == 60 {
                     assert_eq!(run.members[0].is_port_open(), matches!(fault, Stalled | Busy), "{data:?} {fault:?}");

@@ -70,8 +70,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             let needed = targets.iter().filter(|it| it.plan().tier != Tier::Skipped && !it.plan().leads_back);
             let addresses =
                 needed.clone().flat_map(|it| it.state.addresses.listed().into_iter().map(move |at| (it, at)));
-            let closed: Vec<_> =
-                addresses.filter(|(_, it)| it.was_port_closed.load(Ordering::Relaxed)).collect();
+            let closed: Vec<_> = addresses.filter(|(_, it)| it.was_port_closed.load(Ordering::Relaxed)).collect();
             let pause = if is_requested { REQUESTED_INTERVAL } else { OUTAGE_INTERVAL };
             if now >= last_outage_round.after(pause) {
                 if !is_cut_off {

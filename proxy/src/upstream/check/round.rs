@@ -121,15 +121,22 @@ impl Round {
             }
             counts.then_some(Err(error))
         };
-        let _turn = match pace {
-            Pace::Regular => match tokio::time::timeout(self.limit(), address.check_turn.acquire()).await {
-                Ok(turn) => turn.ok()?,
-                // The check in flight has read the rootDSE, and is reading the base entries.
-                Err(_) if address.plan().reach == Reach::Answering => return None,
-                Err(_) => return fail(ConnectError::Timeout(self.limit()).into()),
-            },
-            Pace::Outage | Pace::ClosedPort if address.plan().tier == Tier::Skipped => return None,
-            Pace::Outage | Pace::ClosedPort => address.check_turn.try_acquire().ok()?,
+        let _turn = match (pace, address.check_turn.try_acquire()) {
+            (Pace::Outage | Pace::ClosedPort, _) if address.plan().tier == Tier::Skipped => return None,
+            (_, Ok(turn)) => turn,
+            (Pace::Outage | Pace::ClosedPort, Err(_)) => return None,
+            (Pace::Regular, Err(_)) => {
+                let turn = tokio::time::timeout(self.limit(), address.check_turn.acquire()).await;
+                match (turn, address.plan().reach) {
+                    // The check in flight has read the rootDSE, and is reading the base entries.
+                    (Err(_), Reach::Answering) => return None,
+                    // The timeout of the check in flight counts for this one, which would otherwise end late.
+                    (Err(_), _) | (Ok(_), Reach::Paused | Reach::Silent) => {
+                        return fail(ConnectError::Timeout(self.limit()).into());
+                    }
+                    (Ok(turn), Reach::Answering | Reach::Full | Reach::Refusing) => turn.ok()?,
+                }
+            }
         };
         let began = self.dialer.clock.now();
         let read = self.read_root(target, &address, pace).await;

@@ -62,7 +62,9 @@ fn an_unused_empty_suffix_does_not_conceal_the_failure_of_the_one_that_worked() 
 
 #[test]
 fn a_difference_that_costs_no_clients_is_a_remark() {
-    for (own, expected) in [([Entry, Missing], Some(Empty)), ([Entry, Fails(52)], Some(BaseFails(52))), ([Entry; 2], None)] {
+    for (own, expected) in
+        [([Entry, Missing], Some(Empty)), ([Entry, Fails(52)], Some(BaseFails(52))), ([Entry; 2], None)]
+    {
         let plan = Site::showing(&[anonymous(&own), anonymous(&[Entry; 2])]).address(0);
         assert_eq!((plan.tier, plan.remark.map(|it| it.degradation)), (Healthy, expected));
     }
@@ -71,10 +73,11 @@ fn a_difference_that_costs_no_clients_is_a_remark() {
 #[test]
 fn two_checks_with_a_symptom_degrade_a_server_and_one_without_restores_it() {
     let mut site = Site::showing(&[anonymous(&[Entry]), anonymous(&[Entry])]);
-    let tiers = [Fails(51), Entry, Unanswered(TIMEOUT), Fails(52), Entry, Missing, Missing, Fails(51), Entry].map(|it| {
-        site.check(&[anonymous(&[it]), anonymous(&[Entry])]);
-        site.tiers()[0]
-    });
+    let tiers =
+        [Fails(51), Entry, Unanswered(TIMEOUT), Fails(52), Entry, Missing, Missing, Fails(51), Entry].map(|it| {
+            site.check(&[anonymous(&[it]), anonymous(&[Entry])]);
+            site.tiers()[0]
+        });
     assert_eq!(tiers, [Healthy, Healthy, Healthy, Failing, Healthy, Healthy, Skipped, Skipped, Healthy]);
 }
 
@@ -147,7 +150,11 @@ fn a_rebuilding_server_waits_until_the_others_have_been_out_for_two_minutes() {
             let mut site = Site::showing(&[before.clone(), before.clone()]);
             (0..2).for_each(|_| site.pass(5_000).check_one(1, &after));
             site.servers[0].is_unlisted = is_omitted;
-            if is_omitted { drop(site.plan()) } else { site.stop(0) }
+            if is_omitted {
+                drop(site.plan())
+            } else {
+                site.stop(0)
+            }
             let plan = site.pass(119_999).plan();
             assert_eq!((plan.servers[1].0.tier, plan.is_cut_off), (Skipped, true), "{after:?}");
             assert_eq!(plan.expires, ProcessTick(site.now.0 + 1));

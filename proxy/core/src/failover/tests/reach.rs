@@ -82,7 +82,8 @@ fn a_server_that_serves_open_connections_is_full_and_keeps_the_port_open() {
         site.fail(0, failure, Check, times);
         let plan = site.address(0);
         assert_eq!((plan.reach, plan.is_untrusted), (expected, expected == Reach::Refusing));
-        let tests = [14_999, 1].map(|time| (site.pass(time).address(0).needs_sign_of_life, site.address(0).is_test_due));
+        let tests =
+            [14_999, 1].map(|time| (site.pass(time).address(0).needs_sign_of_life, site.address(0).is_test_due));
         assert_eq!(tests, [(false, false), (true, failure == Other)]);
         assert_eq!([9_999, 1].map(|time| site.pass(time).plan().is_cut_off), [expected.is_gone(), true]);
     }
@@ -119,7 +120,8 @@ fn clients_leave_after_ten_seconds_of_failures_and_only_if_another_server_answer
     assert_eq!([9_999, 1, 2_000].map(|time| advice(site.pass(time))), [Stay, Leave, CutOff]);
     site.fail(1, Timeout, Check, 1);
     assert_eq!(advice(&mut site), Stay);
-    let removed = [9_999, 10_000].map(|now| Advice::at_removed_server(ProcessTick(0), &HealthCheck::default(), ProcessTick(now)));
+    let removed =
+        [9_999, 10_000].map(|now| Advice::at_removed_server(ProcessTick(0), &HealthCheck::default(), ProcessTick(now)));
     assert_eq!(removed, [Leave, CutOff]);
 }
 
@@ -163,7 +165,9 @@ fn the_best_server_that_is_up_is_chosen_and_a_primary_is_awaited_for_a_minute_af
 fn a_login_that_hangs_moves_only_to_a_server_whose_logins_work() {
     let (mut site, policy) = (working(2), &HealthCheck::default());
     let time_out = |site: &mut Site, server| {
-        (0..3).for_each(|_| site.observe(server, Observation::BindTimedOut { login: LOGIN, limit: TIMEOUT, policy, now: site.now }));
+        (0..3).for_each(|_| {
+            site.observe(server, Observation::BindTimedOut { login: LOGIN, limit: TIMEOUT, policy, now: site.now })
+        });
     };
     let standing = |site: &mut Site, login| site.address(0).standing(&site.server(0), login, TIMEOUT);
     time_out(&mut site, 0);
