@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::store::Source;
+use futures_util::FutureExt as _;
 use tokio::net::{TcpStream, UnixStream};
 
 use super::admission::{AdmissionLimits, Admitted};
@@ -92,28 +93,41 @@ pub fn start(worker: &Rc<Worker>, accepted: Accepted) {
     let Accepted { socket, listener, admitted } = accepted;
     listener.metrics.active.inc();
     let mut guard = ConnectionGuard { worker: worker.clone(), listener, admitted, source: socket.source() };
-    // The runtime catches a panic in this task, so only this connection ends.
-    tokio::task::spawn_local(async move {
-        match establish(&mut guard, socket).await {
-            // Each session needs a separate task. Otherwise, an idle session would keep the memory of the handshake's
-            // future.
-            Ok(Established { transport, address, announced }) => match guard.listener.relay.clone() {
-                None => {
-                    let session = Session::new(guard.worker.clone(), guard.listener.clone(), transport, address);
-                    tokio::task::spawn_local(async move {
-                        let _guard = guard;
-                        session.run().await;
-                    });
-                }
-                Some(relay) => {
-                    tokio::task::spawn_local(async move {
-                        guard.end(&relay.serve(&guard.worker, transport, announced).await);
-                    });
-                }
-            },
-            Err(end) => guard.end(&end),
+    let has_handshake =
+        guard.listener.proxy_protocol.is_some() || matches!(guard.listener.tls, ListenerTls::LDAPS | ListenerTls::TLS);
+    if has_handshake {
+        // The runtime catches a panic in this task, so only this connection ends.
+        tokio::task::spawn_local(async move {
+            let established = establish(&mut guard, socket).await;
+            serve(guard, established);
+        });
+    } else {
+        // Nothing is awaited without a handshake, so a task of its own would only cost time.
+        let established = establish(&mut guard, socket).now_or_never();
+        serve(guard, established.unwrap_or(Err(Closing::Handshake.into())));
+    }
+}
+
+/// Each session needs a separate task. Otherwise, an idle session would keep the memory of the handshake's future.
+fn serve(guard: ConnectionGuard, established: Result<Established, End>) {
+    let Established { transport, address, announced } = match established {
+        Ok(established) => established,
+        Err(end) => return guard.end(&end),
+    };
+    match guard.listener.relay.clone() {
+        None => {
+            let session = Session::new(guard.worker.clone(), guard.listener.clone(), transport, address);
+            tokio::task::spawn_local(async move {
+                let _guard = guard;
+                session.run().await;
+            });
         }
-    });
+        Some(relay) => {
+            tokio::task::spawn_local(async move {
+                guard.end(&relay.serve(&guard.worker, transport, announced).await);
+            });
+        }
+    }
 }
 
 async fn establish(guard: &mut ConnectionGuard, socket: AcceptedSocket) -> Result<Established, End> {

@@ -309,12 +309,17 @@ impl ServerInput<'_> {
         let is_any_degraded = addresses().any(|it| it.diagnosis.is_some());
         let known = || addresses().filter(|it| it.has_answered || !is_any_degraded);
         let unplanned = (if is_up { Tier::Healthy } else { Tier::Down }, Data::Usable);
-        let (tier, data) = known().map(|it| (it.tier, it.data)).min().unwrap_or(unplanned);
+        // Connections go to an address that is up, even if one that is down has the better tier.
+        let in_use = known().min_by_key(|it| (it.tier == Tier::Skipped, it.is_down, it.tier, it.data));
+        let (tier, data) = in_use.map_or(unplanned, |it| (it.tier, it.data));
         let best_up = known().filter(|it| !it.is_down).min_by_key(|it| (it.diagnosis.is_some(), it.tier));
+        // An address that gets no clients keeps the server up, but must not conceal an outage of the others.
+        let is_concealed = tier != Tier::Skipped && addresses().any(|it| it.tier == Tier::Skipped);
+        let usable = || addresses().filter(|it| !is_concealed || it.tier != Tier::Skipped);
+        let has_none_answering = usable().all(|it| it.reach != Reach::Answering);
         // An address that refuses connections keeps nobody waiting, so that alone is no reason to stop trying.
-        let is_silent = addresses().all(|it| it.reach != Reach::Answering)
-            && (listed.is_empty() || addresses().any(|it| it.reach == Reach::Silent));
-        let is_worth_trying = !self.is_harmful() && (is_up || !is_silent);
+        let is_silent = has_none_answering && (listed.is_empty() || usable().any(|it| it.reach == Reach::Silent));
+        let is_worth_trying = !self.is_harmful() && ((is_up && !is_concealed) || !is_silent);
         ServerPlan {
             tier,
             data,
@@ -325,7 +330,7 @@ impl ServerInput<'_> {
             },
             last_fault: last_fault.clone(),
             is_up,
-            has_failed: availability.has_recent_failure(),
+            has_failed: availability.has_recent_failure() || (is_concealed && has_none_answering),
             has_served: *has_served,
             has_working_address: addresses().any(|it| it.has_answered && it.reach == Reach::Answering),
             leads_back: availability.leads_back(),

@@ -113,8 +113,11 @@ pub const EXCEPTIONS: &[Exception] = &[
         name: "concurrent logins of the service account fail together",
         page: "design/binds.md#logins-of-the-proxys-service-account",
         applies: |it| {
-            let has_queue = it.ever(REQUEST_TIMEOUT, |site| site.has(|it| matches!(it.condition, Silent | Stalled)));
-            it.is(Violates(ServiceAccountFailedAgain)) && has_queue && it.has_event(2, |it| it == Event::ChangePassword)
+            let hangs = |site: &Site| site.has(|it| matches!(it.condition, Silent | Stalled));
+            let has_queue = it.site().rejection_seconds > 0 || it.ever(REQUEST_TIMEOUT, hangs);
+            it.is(Violates(ServiceAccountFailedAgain))
+                && has_queue
+                && it.has_event(2 + it.site().rejection_seconds.min(2), |it| it == Event::ChangePassword)
         },
     },
     Exception {

@@ -107,6 +107,18 @@ fn failover_guarantees_hold_beside_incomplete_servers_and_slow_rejections() {
 }
 
 #[test]
+fn an_address_that_gets_no_clients_conceals_no_outage_of_the_others_of_its_server() {
+    let site = Site { shows_users: true, ..Site::of(&[SharedName; 2]) };
+    let with_standby = Site { shows_users: true, ..Site::of(&[SharedName, SharedName, Own]) }.after(LacksContextCsn(2));
+    let story = |site, steps: &[_]| Story { applications: vec![TwoAddresses], ..Story::of(site, steps) };
+    play([
+        story(site, &[(Becomes(1, Refusing), 9), (Holds(0, Partial), 22), (Becomes(1, Up), 21)]),
+        story(with_standby.clone(), &[(Becomes(0, Stalled), 21), (Becomes(1, Refusing), 142)]),
+        story(with_standby, &[(Becomes(1, Silent), 43), (Holds(0, Empty), 98)]),
+    ]);
+}
+
+#[test]
 fn failover_guarantees_hold_in_rare_situations() {
     play([
         Story {

@@ -140,9 +140,9 @@ impl Pool {
             // then points to a restart, and says nothing about how long connections may stay idle.
             let limit = PROBE_TIMEOUT.min(left / 2);
             return !connection.has_break_since_last_answer()
-                || (connection.probe(limit).await.is_ok() && connection.is_clean());
+                || (Box::pin(connection.probe(limit)).await.is_ok() && connection.is_clean());
         }
-        match connection.probe(PROBE_TIMEOUT.min(left / 2)).await {
+        match Box::pin(connection.probe(PROBE_TIMEOUT.min(left / 2))).await {
             Ok(()) => return connection.is_clean(),
             Err(ExchangeError::Timeout(_)) => {
                 self.close_idle_for(&connection.target, idle);

@@ -64,7 +64,7 @@ impl Pool {
         }
         let granted = slots.wait(kind).ok()?;
         let _waiting = Waiting::for_connection(self, target);
-        tokio::time::timeout(queue_timeout, granted).await.ok()?.ok()
+        Box::pin(tokio::time::timeout(queue_timeout, granted)).await.ok()?.ok()
     }
 
     /// Records that a session got no connection to `target`. Returns the reason if clients that stay connected are the
