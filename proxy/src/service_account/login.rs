@@ -216,7 +216,7 @@ impl ServiceAccount {
         group: Group,
         deadline: ProcessTick,
     ) -> Result<Option<Lease>, ReadError> {
-        let is_answered = || !login.unanswered.lock().contains(server);
+        let is_answered = || login.unanswered.lock().iter().all(|it| it.address != server.address);
         loop {
             if is_answered()
                 && let lease = self.acquire_lease(login, server, group, deadline).await?

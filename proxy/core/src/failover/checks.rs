@@ -19,6 +19,8 @@ pub(super) struct Checks {
     pub(super) at: ProcessTick,
     /// The start of the last check that saw other entries than the latest. The entries changed after that time.
     pub(super) changed_after: ProcessTick,
+    /// The start of the first check that saw the same entries as the latest.
+    pub(super) changed_at: ProcessTick,
     /// The start of the last check in which the service account logged in, and of the first that missed it.
     pub(super) last_login: ProcessTick,
     pub(super) account_missing_since: ProcessTick,
@@ -38,6 +40,7 @@ struct Baseline {
     anonymous: Bases,
     /// `None` if it has never accepted the service account.
     service_account: Option<Bases>,
+    credentials: Option<u64>,
 }
 
 /// Something that a server has shown before, and now lacks.
@@ -57,6 +60,7 @@ impl Checks {
                 previous: None,
                 at,
                 changed_after: ProcessTick(0),
+                changed_at: at,
                 last_login: ProcessTick(0),
                 account_missing_since: at,
                 baseline: Baseline::default(),
@@ -64,8 +68,10 @@ impl Checks {
             Some(before) => {
                 let earlier = &before.latest.answered;
                 let answered = Arc::new(seen.completed_by(earlier));
+                let is_same = earlier.has_same_entries(&answered);
                 Self {
-                    changed_after: if earlier.has_same_entries(&answered) { before.changed_after } else { before.at },
+                    changed_after: if is_same { before.changed_after } else { before.at },
+                    changed_at: if is_same { before.changed_at } else { at },
                     account_missing_since: if earlier.lacks_service_account() {
                         before.account_missing_since
                     } else {
@@ -78,6 +84,12 @@ impl Checks {
                 }
             }
         };
+        // Another password or account may not have reached this server yet, or may have fewer rights.
+        if let Some(credentials) = checks.latest.seen.credentials
+            && checks.baseline.credentials.replace(credentials) != Some(credentials)
+        {
+            checks.baseline.service_account = None;
+        }
         if is_decisive {
             checks.previous = Some(checks.latest.clone());
         }
@@ -119,11 +131,17 @@ impl Checks {
             return Some((Data::Rebuilding, Degradation::NotSynchronized.into()));
         }
         let (data, found) = match self.loss(view, is_password_correct)? {
+            // A password that is changed one server at a time looks the same, and must not close the port.
+            Loss::Account if self.loss(view, false).is_none() => (Data::Emptied, vec![Degradation::Empty.into()]),
             Loss::Account => (Data::Rebuilding, vec![Degradation::Empty.into()]),
             Loss::OfServiceAccount(found) => (Data::Rebuilding, found),
             Loss::Anonymous(found) => {
                 let is_all = found.iter().all(|it| it.degradation == Degradation::Empty);
-                (if is_all && !self.may_have_lost_account(view) { Data::Emptied } else { Data::Rebuilding }, found)
+                // A server that delays its rejections may not have answered the service account yet.
+                let is_pending = view.service_account == ServiceAccountView::Unanswered;
+                let lacks_account =
+                    (is_pending || view.lacks_service_account()) && self.baseline.service_account.is_some();
+                (if is_all && !lacks_account { Data::Emptied } else { Data::Rebuilding }, found)
             }
         };
         Some((data, Diagnosis { is_loss: true, ..found.into_iter().next()? }))
@@ -151,7 +169,7 @@ impl Checks {
 
     /// Returns true if the server is replicated by OpenLDAP, so that every complete copy has a `contextCSN`.
     pub(super) fn shows_replication(&self) -> bool {
-        let Baseline { anonymous, service_account } = &self.baseline;
+        let Baseline { anonymous, service_account, credentials: _ } = &self.baseline;
         let mut answers = service_account.iter().flatten().chain(anonymous).chain(self.latest.answered.bases());
         answers.any(|(_, it)| matches!(it, BaseAnswer::Synchronized | BaseAnswer::Unsynchronized))
     }

@@ -18,7 +18,7 @@ pub(super) fn shortfall(own: &Bases, reference: &Bases, counts_each: bool) -> Ve
     let mut found = Vec::new();
     for (base, answer) in own {
         match (answer, answer_for(reference, base).filter(|it| it.proves_entry())) {
-            (_, None) => {}
+            (_, None) | (BaseAnswer::Fails(_), _) => {}
             (BaseAnswer::Missing, _) => found.push(at_base(Degradation::Empty, base)),
             (BaseAnswer::Unsynchronized, Some(BaseAnswer::Synchronized)) => {
                 found.push(at_base(Degradation::Incomplete, base));
@@ -66,14 +66,17 @@ impl View {
             BaseAnswer::Missing => !answered.shows_base(),
             _ => !answer.is_fault(),
         });
+        // A suffix that is reported as missing may also be the one in use, so failover must at least help the other.
+        let has_missing = self.bases().iter().any(|(_, answer)| *answer == BaseAnswer::Missing);
+        let may_work = is_any_working || (has_missing && !others.is_empty());
         let of_base = self.bases().iter().find_map(|(base, answer)| {
             let mut elsewhere = others.iter().filter_map(|other| answer_for(self.comparable(other)?, base));
             let (degradation, needs_comparison) = match *answer {
                 _ if is_any_working && !counts_each => return None,
                 // A suffix that fails at every server while another works, such as one that only refers elsewhere, is
                 // normal for the site.
-                BaseAnswer::Fails(code) => (Degradation::BaseFails(code), is_any_working),
-                BaseAnswer::Unanswered(limit) => (Degradation::BaseUnanswered(limit), is_any_working),
+                BaseAnswer::Fails(code) => (Degradation::BaseFails(code), may_work),
+                BaseAnswer::Unanswered(limit) => (Degradation::BaseUnanswered(limit), may_work),
                 BaseAnswer::Errs(code) => (Degradation::BaseFails(code), true),
                 BaseAnswer::Dropped => (Degradation::Disconnects, true),
                 _ => return None,

@@ -10,6 +10,7 @@
 
 mod address;
 pub mod availability;
+mod baselines;
 mod checks;
 mod comparison;
 mod degradation;

@@ -6,6 +6,7 @@ use bindproxy_config::HealthCheck;
 use bindproxy_status::UpstreamReason;
 
 use super::address::AddressHealth;
+use super::baselines::{Witness, accept_common_losses};
 use super::degradation::{Degradation, Diagnosis};
 use super::failed_logins::Logins;
 use super::findings::{Checked, Findings, findings};
@@ -62,7 +63,7 @@ pub fn plan(mut servers: Vec<ServerInput<'_>>, policy: &HealthCheck, now: Proces
             entries.push(Entry::new(input, number, server, standbys[number], timers));
         }
     }
-    accept_common_loss(&mut entries);
+    accept_common_losses(&mut entries.iter_mut().filter_map(Entry::witness).collect::<Vec<_>>());
     let all = findings(&entries.iter().map(Entry::checked).collect::<Vec<_>>());
     entries.iter_mut().zip(all).for_each(|(entry, found)| entry.take_findings(found, timers));
     let conditions: Vec<Condition> = entries.iter().map(|entry| entry.condition).collect();
@@ -84,19 +85,6 @@ pub fn plan(mut servers: Vec<ServerInput<'_>>, policy: &HealthCheck, now: Proces
     }
     choose(&servers, &mut plans);
     Plan { servers: plans, is_cut_off, expires: timers.expires() }
-}
-
-/// If every server has lost the same thing, the access rules have changed, and no server is being rebuilt.
-fn accept_common_loss(entries: &mut [Entry<'_>]) {
-    let mut all: Vec<_> = entries.iter_mut().filter_map(|entry| entry.input.health.checks.as_mut()).collect();
-    for is_password_correct in [true, false] {
-        let mut losses = all.iter().map(|checks| checks.loss(&checks.latest.answered, is_password_correct));
-        if let Some(Some(loss)) = losses.next()
-            && losses.all(|other| other.as_ref() == Some(&loss))
-        {
-            all.iter_mut().for_each(|checks| checks.accept(&loss));
-        }
-    }
 }
 
 /// Marks the servers that get new clients.
@@ -149,6 +137,11 @@ impl<'a> Entry<'a> {
             condition,
             tier: Tier::Healthy,
         }
+    }
+
+    fn witness(&mut self) -> Option<Witness<'_>> {
+        let (preference, is_gone) = (self.condition.preference, self.condition.reach.is_gone());
+        Some(Witness { checks: self.input.health.checks.as_mut()?, preference, is_gone })
     }
 
     fn checked(&self) -> Option<Checked<'_>> {

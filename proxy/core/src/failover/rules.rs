@@ -49,7 +49,7 @@ pub(super) enum Data {
     Denies,
     /// It has never accepted the service account, unlike another server.
     LacksAccount,
-    /// It has lost a base entry, as far as anonymous clients can see. Its access rules may only have changed.
+    /// It has lost something, but its access rules or the service account's password may only have changed.
     Emptied,
     Rebuilding,
 }

@@ -71,6 +71,8 @@ pub struct View {
     pub has_configured_bases: bool,
     pub anonymous: Bases,
     pub service_account: ServiceAccountView,
+    /// Changes when a reload changes the service account's name or password.
+    pub credentials: Option<u64>,
     /// True if the service account has logged in during this check, and not on a connection from an earlier one.
     pub has_new_login: bool,
     /// The answer to a bind that the proxy itself sent during the check, if there was one.
@@ -211,6 +213,12 @@ fn has_more(now: &Bases, before: &Bases) -> bool {
 
 fn completed(now: &Bases, before: &Bases) -> Bases {
     let mut bases = now.clone();
+    // The earlier answer for a suffix that fails would conceal that the only other one has lost its entries.
+    let is_loss = |(base, answer): &(String, BaseAnswer)| {
+        let lacks = matches!(answer, BaseAnswer::Missing | BaseAnswer::Unsynchronized);
+        lacks && answer_for(before, base).is_some_and(|earlier| earlier.completeness() > answer.completeness())
+    };
+    let has_lost = now.iter().any(is_loss);
     for (base, answer) in &mut bases {
         let Some(earlier) = answer_for(before, base).filter(|earlier| !earlier.is_fault()) else { continue };
         *answer = match *answer {
@@ -218,6 +226,7 @@ fn completed(now: &Bases, before: &Bases) -> Bases {
             // that is too busy with its initial replication to respond would count as complete.
             BaseAnswer::CsnUnanswered if earlier == BaseAnswer::Missing => BaseAnswer::Unsynchronized,
             BaseAnswer::CsnUnanswered if earlier.proves_entry() => earlier,
+            BaseAnswer::Fails(_) if has_lost => *answer,
             fault if fault.is_fault() => earlier,
             answered => answered,
         };

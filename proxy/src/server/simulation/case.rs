@@ -123,11 +123,29 @@ impl Case<'_> {
                 && timeline.always(before, lost, works)
                 && timeline.lasts(seconds(18), at.saturating_sub(seconds(110)), at, works)
         };
+        // A loss that two servers share beside a gone one is their new baseline, and so is one that no standby has.
+        let is_shared =
+            |other: usize| other != server && timeline.ever(lost, at, |it| it.servers[other].data != Data::Complete);
+        let is_excused = now.is_preferred(server)
+            && now.servers[server].data == Data::Partial
+            && !now.has_service_account
+            && now.servers.iter().filter(|it| it.has_context_csn && it.is_in_use()).count() == 1;
         now.has_health_checks
+            && !(is_excused
+                || ((0..now.servers.len()).any(is_shared) && timeline.ever(lost, at, |it| it.has(Server::is_gone))))
             && timeline.always(before, lost, |site| site.can_see_working(&site.servers[server]))
             && timeline.always(before, at, |site| is_unchanged(site, server))
             && timeline.always(detection, at, is_evident)
             && (0..now.servers.len()).any(is_awaited)
+    }
+
+    /// Returns true if the server of the wrong answer has lacked entries for less than the interval of the checks.
+    pub fn is_between_checks(&self) -> bool {
+        self.wrong_answer().is_some_and(|WrongAnswer { at, server, .. }| {
+            let is_incomplete = |site: &Site| site.servers[server].data != Data::Complete;
+            let (from, to) = (at.saturating_sub(seconds(self.site().rejection_seconds + 1)), at + seconds(5));
+            self.timeline.ever(from, at, is_incomplete) && !self.timeline.lasts(seconds(5), from, to, is_incomplete)
+        })
     }
 
     /// Returns the answer that has rejected a correct password, or has found too few entries.

@@ -5,7 +5,7 @@ use super::cast::Application::{NeverReconnects, Partner};
 use super::client::Response::{Error, Refused};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
-    BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer,
+    BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
     SearchFailedBesideWorkingServer, ServiceAccountFailedAgain, UnansweredRequestImprovedHealth,
 };
 use super::site::Condition::{Silent, Stalled, Up};
@@ -61,7 +61,8 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let limit = if it.ever(0, Site::has_unlike_servers) { LAST_RESORT } else { FAILOVER };
             let has_changed = it.has_standby() && it.has_event(limit, |event| event != Event::Rename);
-            let is_unnoticed = it.at_wrong_answer(DETECTION, |site, server| {
+            // The checks wait for the rejection of the service account as long as a client does.
+            let is_unnoticed = it.at_wrong_answer(DETECTION + it.site().rejection_seconds, |site, server| {
                 let own = site.servers[server];
                 own.data == Data::Complete || own.condition != Up || !own.is_in_use()
             });
@@ -121,6 +122,14 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
+        name: "a password fails again when its account becomes visible to the proxy",
+        page: "limits.md#faults-that-health-checks-cannot-detect",
+        applies: |it| {
+            let hides = |site: &Site| site.reads_accounts && !site.has_service_account && site.has(|it| it.is_closed);
+            it.is(Violates(OldPasswordFailedAgain)) && it.ever(EVER, hides)
+        },
+    },
+    Exception {
         name: "a client is sent to a standby, and sees its data",
         page: LIMITATIONS,
         applies: |it| it.is_at_closed_server(),
@@ -174,7 +183,10 @@ pub const EXCEPTIONS: &[Exception] = &[
             let has_no_witness = it.at_wrong_answer(DETECTION, |site, server| !site.has_witness_against(server));
             let is_faulty = it.is(NotServed) && it.ever(FAILOVER, |site| site.has(|it| !it.works()));
             let is_unchecked = !it.site().has_health_checks && it.has_standby();
-            has_hidden || has_no_witness || (is_unchecked && (is_faulty || it.wrong_answer().is_some()))
+            has_hidden
+                || has_no_witness
+                || it.is_between_checks()
+                || (is_unchecked && (is_faulty || it.wrong_answer().is_some()))
         },
     },
     Exception {

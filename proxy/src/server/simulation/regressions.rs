@@ -119,6 +119,16 @@ fn an_address_that_gets_no_clients_conceals_no_outage_of_the_others_of_its_serve
 }
 
 #[test]
+fn a_failing_suffix_conceals_no_loss_of_the_other() {
+    let site = Site { has_second_suffix: true, shows_users: true, ..Site::of(&[Own; 2]) };
+    let story = |steps: &[_]| Story { applications: vec![TwoAddresses], ..Story::of(site.clone(), steps) };
+    play([
+        story(&[(SuffixFails(0), 9), (Holds(0, Partial), 98)]),
+        story(&[(Holds(0, Empty), 0), (SuffixFails(0), 98)]),
+    ]);
+}
+
+#[test]
 fn failover_guarantees_hold_in_rare_situations() {
     play([
         Story {

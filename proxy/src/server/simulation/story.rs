@@ -98,7 +98,7 @@ impl Story {
                 outcome,
                 Record {
                     violations: stage.violations,
-                    has_logins: self.traffic != Traffic::Quiet || !self.applications.is_empty(),
+                    has_logins: self.traffic != Traffic::Quiet || !self.applications.is_empty() || self.has_new_phones,
                     ..Record::of(run, began, attempts.take())
                 },
             )

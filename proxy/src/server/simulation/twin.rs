@@ -14,7 +14,7 @@ use crate::codec::code;
 /// How many connections a member may open in 30 seconds to a server that has been silent for 30 seconds: six health
 /// checks, and up to 15 for policy discovery and the test of a changed configuration.
 const CONNECTIONS_IN_OUTAGE: usize = 21;
-/// Without health checks or a working server, the requests of clients may try the server too.
+/// Without health checks or a healthy server, the requests of clients may try the server too.
 const CONNECTIONS_OF_CLIENTS: usize = 60;
 
 /// What has happened in one run of a story. Times count from the story's start.
@@ -111,7 +111,9 @@ pub fn differences<'a>(proxied: &'a Record, direct: &Record, timeline: &Timeline
                 .always(from.saturating_sub(seconds(30)), to, |it| it.servers[server].condition == Condition::Silent)
         };
         let limit = || {
-            let is_tried = !site.has_health_checks || timeline.ever(from, to, |it| !it.has(Server::works));
+            let has_context_csn = site.has(|it| it.has_context_csn);
+            let is_healthy = |it: &Server| it.works() && it.has_context_csn == has_context_csn;
+            let is_tried = !site.has_health_checks || timeline.ever(from, to, |it| !it.has(is_healthy));
             site.members
                 * (CONNECTIONS_IN_OUTAGE + if is_tried && proxied.has_logins { CONNECTIONS_OF_CLIENTS } else { 0 })
         };

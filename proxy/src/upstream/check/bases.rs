@@ -67,6 +67,7 @@ impl Inspection<'_> {
         fresh: &mut Option<UpstreamConnection>,
         kept: &mut Option<UpstreamConnection>,
     ) {
+        view.credentials = service_account.id().map(|id| id.0);
         if service_account.id().is_some() {
             view.service_account = ServiceAccountView::Unanswered;
         }

@@ -1,14 +1,14 @@
 //! Tests what the answers of the health checks show about a server's data.
 
 use super::super::Degradation::{self, BaseFails, BaseUnanswered, BindsFail, Empty, Incomplete};
-use super::super::Tier::{Failing, Healthy, Skipped, Substitute};
+use super::super::Tier::{Down, Failing, Healthy, Skipped, Substitute};
 use super::super::view::BaseAnswer::{
     self, CsnUnanswered, Dropped, Entry, Errs, Fails, Forbidden, Missing, Synchronized, Unanswered, Unknown,
     Unsynchronized,
 };
 use super::super::view::{BindAnswer, ServiceAccountView, View};
 use super::super::{Advice, Observation, State};
-use super::{Site, TIMEOUT, anonymous, closed, logged_in};
+use super::{Site, TIMEOUT, anonymous, bases, closed, logged_in};
 use crate::time::ProcessTick;
 
 fn rejecting(is_certain: bool) -> View {
@@ -206,6 +206,73 @@ fn what_every_server_has_lost_is_the_new_baseline() {
         only.show(&[after]);
         assert_eq!(only.server(0).state, State::Healthy);
     }
+}
+
+#[test]
+fn a_common_loss_is_accepted_beside_a_stopped_server_and_with_different_suffixes() {
+    let mut site = Site::showing(&[logged_in(Entry), logged_in(Entry), logged_in(Entry)]);
+    site.stop(2);
+    site.show(&[logged_in(Missing), logged_in(Missing)]);
+    assert_eq!(site.tiers()[0], Healthy);
+    site.stop(0);
+    assert_eq!(site.tiers(), [Down, Substitute, Down]);
+
+    let showing = |answers: &[_]| closed(ServiceAccountView::LoggedIn(bases(answers)));
+    let mut site = Site::showing(&[showing(&[Entry, Entry]), showing(&[Entry])]);
+    site.show(&[showing(&[Missing, Missing]), showing(&[Missing])]);
+    assert_eq!(site.tiers(), [Healthy; 2]);
+}
+
+#[test]
+fn a_loss_stays_if_a_server_that_is_gone_has_not_shared_it_or_if_only_one_server_is_left() {
+    let (full, empty) = (logged_in(Entry), rejecting(true));
+    let mut site = Site::showing(&[full.clone(), full.clone(), full.clone()]);
+    site.show(&[full.clone(), empty.clone(), empty.clone()]);
+    site.stop(0);
+    assert_eq!(site.tiers(), [Down, Skipped, Skipped]);
+
+    let mut site = Site::showing(&[full.clone(), full]);
+    site.stop(1);
+    site.show(&[empty]);
+    assert_eq!(site.tiers(), [Skipped, Down]);
+}
+
+#[test]
+fn only_a_preferred_server_is_excused_for_losing_what_no_other_has() {
+    for (before, after, other) in [
+        (anonymous(&[Synchronized]), anonymous(&[Unsynchronized]), anonymous(&[Unsynchronized])),
+        (anonymous(&[Missing, Entry]), anonymous(&[Missing, Missing]), anonymous(&[Missing])),
+        (logged_in(Entry), logged_in(Missing), logged_in(Missing)),
+    ] {
+        let mut site = Site::showing(&[before.clone(), other.clone()]);
+        site.show(&[after.clone(), other.clone()]);
+        assert_eq!(site.tiers(), [Healthy; 2], "{after:?}");
+        let mut site = Site::showing(&[other.clone(), before]);
+        site.show(&[other, after.clone()]);
+        assert_eq!(site.tiers(), [Healthy, Skipped], "{after:?}");
+    }
+}
+
+#[test]
+fn a_password_that_is_changed_one_server_at_a_time_never_closes_the_port() {
+    let renewed = |view| View { credentials: Some(1), ..view };
+    for (primary, standby) in [
+        (logged_in(Entry), rejecting(false)),
+        (renewed(logged_in(Entry)), renewed(rejecting(false))),
+        (renewed(logged_in(Entry)), renewed(rejecting(true))),
+    ] {
+        let mut site = Site::showing(&[logged_in(Entry), logged_in(Entry)]);
+        (0..2).for_each(|_| site.show(&[primary.clone(), standby.clone()]));
+        site.stop(0);
+        assert_eq!(site.tiers(), [Down, Substitute], "{standby:?}");
+    }
+}
+
+#[test]
+fn a_failing_suffix_that_no_other_server_has_causes_no_failover_from_a_hidden_one() {
+    let mut site = Site::showing(&[anonymous(&[Missing, Entry]), anonymous(&[Missing])]);
+    site.show(&[anonymous(&[Missing, Fails(52)]), anonymous(&[Missing])]);
+    assert_eq!(site.tiers(), [Healthy; 2]);
 }
 
 #[test]
