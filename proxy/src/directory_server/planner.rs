@@ -11,8 +11,8 @@ use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::endpoint::Target;
 use super::endpoint::addresses::Address;
+use super::endpoint::{Replan, Target};
 use super::reachability::Reachability;
 use crate::clock::Clock;
 use crate::config::HealthCheck;
@@ -47,7 +47,7 @@ impl Planner {
     /// Plans for these servers from now on.
     pub fn follow(self: &Arc<Self>, servers: Vec<PlannedServer>, policy: HealthCheck) {
         for server in &servers {
-            server.target.state.planner.get_or_init(|| Arc::downgrade(self));
+            server.target.state.planner.get_or_init(|| Arc::<Self>::downgrade(self));
         }
         *self.scope.lock() = Scope { servers, policy, expires: ProcessTick(0) };
         self.replan();
@@ -83,8 +83,10 @@ impl Planner {
         self.replan();
         withdrawn
     }
+}
 
-    pub(super) fn replan(&self) {
+impl Replan for Planner {
+    fn replan(&self) {
         let scope = &mut *self.scope.lock();
         let mut addresses: Vec<Vec<(Arc<Address>, bool)>> = Vec::new();
         for server in &scope.servers {

@@ -16,7 +16,7 @@ use bindproxy_core::time::ProcessTick;
 
 use super::lease_pacing::LeasePacing;
 use super::refusal::Refusal;
-use super::server_key::ServerKey;
+use super::server_key::{Group, ServerKey};
 use super::server_set::ServerSet;
 
 /// The time after which a login is retried following a rejection that no directory counts. An administrator, or
@@ -27,15 +27,6 @@ const EMPTY_SERVER_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// The maximum number of addresses recorded as having accepted the password. The limit is needed because pods change
 /// their addresses.
 const MAX_ADDRESSES: usize = 4_096;
-
-/// The two groups of servers: the preferred server, and all others. Each group gets one attempt with the service
-/// account's password. With a single attempt for all servers, a standby that has not yet replicated a new password
-/// would end the account reads at the primary too.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Group {
-    Preferred,
-    Others,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LoginPermission {

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use bindproxy_core::time::ProcessTick;
 
-use super::attempts::Group;
-use super::server_key::ServerKey;
+use super::server_key::{Group, ServerKey};
 
 /// Service account logins are normally sent one at a time in the cluster, by the holder of the *lease*. If a login
 /// waits longer than this for the lease, that is too slow for the load. This is half the time that a bind waits for an
@@ -87,8 +86,8 @@ impl LeasePacing {
 
 #[cfg(test)]
 mod tests {
-    use super::super::attempts::Group::{Others, Preferred};
     use super::super::attempts::{Attempts, LoginPermission};
+    use super::super::server_key::Group::{Others, Preferred};
     use super::super::server_key::key;
     use super::*;
 

@@ -1,26 +1,22 @@
-//! Logs in the service account where [`Attempts`] allows it.
+//! Logs in the service account where [`super::attempts::Attempts`] allows it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::account::{Directory, Kind, TIMESTAMP_ROUNDING, policy_discovery};
+use bindproxy_core::account::{Kind, policy_discovery};
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
-use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
-use super::attempts::{Attempts, Group, LoginPermission};
 use super::coordinator::{Refused, Report};
 use super::lease_pacing::MAX_LEASE_WAIT;
-use super::local_lease::LocalLease;
+use super::login_state::ServiceAccountLogin;
 use super::refusal::Refusal;
 use super::sent_login::{Awaited, Lease, REVIEW_INTERVAL, SentLogin};
-use super::server_key::ServerKey;
-use super::server_set::ServerSet;
+use super::server_key::{Group, ServerKey};
 use super::surveys::Survey;
 use super::{MESSAGE_ID, ReadError, ServiceAccount, is_patient};
-use crate::clock::Clock;
 use crate::codec::bind::Bind;
 use crate::codec::code;
 use crate::codec::search::Search;
@@ -32,48 +28,6 @@ const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed
 /// after the read.
 const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// The service account with one password. It survives a reload that changes neither the name nor the password.
-pub(super) struct ServiceAccountLogin {
-    pub(super) id: ServiceAccountId,
-    pub(super) account: DirectoryLogin,
-    pub(super) attempts: Mutex<Attempts>,
-    /// The server of each login that is still awaited after its account read has given up.
-    pub(super) unanswered: Mutex<Vec<ServerKey>>,
-    /// This login state has its own clock, because it outlives the `ServiceAccount` that created it.
-    clock: Clock,
-    /// The locks that let one login at a time proceed in this process, one for each [`Group`] of servers.
-    leases: [LocalLease; 2],
-}
-
-impl ServiceAccountLogin {
-    pub(super) fn new(account: DirectoryLogin, moved_to: Option<ServerSet>) -> Self {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
-        Self {
-            id: ServiceAccountId(NEXT.fetch_add(1, Ordering::Relaxed)),
-            account,
-            attempts: Mutex::new(Attempts::new(moved_to)),
-            unanswered: Mutex::default(),
-            clock: Clock::start(),
-            leases: [LocalLease::new(), LocalLease::new()],
-        }
-    }
-
-    /// Notes what policy discovery has shown about how long the directory counts a failure.
-    pub(super) fn note_policy(&self, directory: &Directory) {
-        let time = directory.policy().and_then(|policy| Some(policy.lockout?.max(policy.window?) + TIMESTAMP_ROUNDING));
-        self.attempts.lock().set_forgotten_after(time);
-    }
-
-    /// Returns true if the login may be sent without waiting for other service account logins to finish.
-    fn may_bypass_lease(&self, server: &ServerKey, group: Group) -> Result<bool, ReadError> {
-        match self.attempts.lock().permission(server, group, self.clock.now()) {
-            LoginPermission::WithoutLease => Ok(true),
-            LoginPermission::WithLease => Ok(false),
-            LoginPermission::Refused(refusal) => Err(ReadError::CredentialsRefused(refusal)),
-        }
-    }
-}
 
 /// What the login of the service account shows about a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

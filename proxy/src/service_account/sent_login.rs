@@ -13,10 +13,9 @@ use futures_util::FutureExt as _;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ServiceAccount;
-use super::attempts::Group;
 use super::coordinator::Report;
-use super::login::ServiceAccountLogin;
-use super::server_key::ServerKey;
+use super::login_state::ServiceAccountLogin;
+use super::server_key::{Group, ServerKey};
 use crate::codec::bind::Bind;
 use crate::directory_server::connection::{ExchangeError, PendingBind, UpstreamConnection};
 

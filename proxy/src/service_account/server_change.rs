@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use parking_lot::Mutex;
 
 use super::ServiceAccount;
-use super::login::ServiceAccountLogin;
+use super::login_state::ServiceAccountLogin;
 use super::refusal::Refusal;
 use super::server_key::ServerKey;
 use super::server_set::{ServerSet, location};

@@ -1,4 +1,4 @@
-//! The name under which a server's answers to the service account are kept.
+//! The name and the group under which a server's answers to the service account are kept.
 
 use std::sync::Arc;
 
@@ -12,6 +12,15 @@ pub(super) struct ServerKey {
     pub(super) name: Arc<str>,
     /// The socket address, or the path of a Unix socket.
     pub(super) address: String,
+}
+
+/// The two groups of servers: the preferred server, and all others. Each group gets one attempt with the service
+/// account's password. With a single attempt for all servers, a standby that has not yet replicated a new password
+/// would end the account reads at the primary too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Group {
+    Preferred,
+    Others,
 }
 
 impl ServerKey {

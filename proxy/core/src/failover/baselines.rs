@@ -6,7 +6,7 @@ use super::rules::Preference;
 use super::view::{BaseAnswer, Bases, answer_for};
 
 /// An address that a health check has reached.
-pub(super) struct Witness<'a> {
+pub(super) struct CheckedAddress<'a> {
     pub(super) checks: &'a mut Checks,
     pub(super) preference: Preference,
     pub(super) is_gone: bool,
@@ -14,9 +14,9 @@ pub(super) struct Witness<'a> {
 
 /// Accepts each loss that all servers share, because an administrator has changed them. Otherwise, they would wait for
 /// each other while the port is closed. A preferred server also keeps its clients if no other has what it has lost.
-pub(super) fn accept_common_losses(all: &mut [Witness<'_>]) {
+pub(super) fn accept_common_losses(all: &mut [CheckedAddress<'_>]) {
     for is_password_correct in [true, false] {
-        let loss_of = |it: &Witness<'_>| it.checks.loss(&it.checks.latest.answered, is_password_correct);
+        let loss_of = |it: &CheckedAddress<'_>| it.checks.loss(&it.checks.latest.answered, is_password_correct);
         let losses: Vec<_> = all.iter().map(loss_of).collect();
         let is_common = |index: usize, loss: &Loss| {
             let own = &all[index];

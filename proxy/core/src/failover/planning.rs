@@ -6,7 +6,7 @@ use bindproxy_config::HealthCheck;
 use bindproxy_status::UpstreamReason;
 
 use super::address::AddressHealth;
-use super::baselines::{Witness, accept_common_losses};
+use super::baselines::{CheckedAddress, accept_common_losses};
 use super::degradation::{Degradation, Diagnosis};
 use super::failed_logins::Logins;
 use super::findings::{Checked, Findings, findings};
@@ -63,7 +63,7 @@ pub fn plan(mut servers: Vec<ServerInput<'_>>, policy: &HealthCheck, now: Proces
             entries.push(Entry::new(input, number, server, standbys[number], timers));
         }
     }
-    accept_common_losses(&mut entries.iter_mut().filter_map(Entry::witness).collect::<Vec<_>>());
+    accept_common_losses(&mut entries.iter_mut().filter_map(Entry::checked_address).collect::<Vec<_>>());
     let all = findings(&entries.iter().map(Entry::checked).collect::<Vec<_>>());
     entries.iter_mut().zip(all).for_each(|(entry, found)| entry.take_findings(found, timers));
     let conditions: Vec<Condition> = entries.iter().map(|entry| entry.condition).collect();
@@ -139,9 +139,9 @@ impl<'a> Entry<'a> {
         }
     }
 
-    fn witness(&mut self) -> Option<Witness<'_>> {
+    fn checked_address(&mut self) -> Option<CheckedAddress<'_>> {
         let (preference, is_gone) = (self.condition.preference, self.condition.reach.is_gone());
-        Some(Witness { checks: self.input.health.checks.as_mut()?, preference, is_gone })
+        Some(CheckedAddress { checks: self.input.health.checks.as_mut()?, preference, is_gone })
     }
 
     fn checked(&self) -> Option<Checked<'_>> {

@@ -33,6 +33,7 @@ use self::answer_watch::AnswerWatch;
 pub use self::location::{TargetAddress, TargetTls};
 use self::own_identity::OwnIdentityProofs;
 use self::session_slots::HeldByClients;
+pub(super) use self::state::Replan;
 pub use self::state::TargetState;
 use super::affinity::UpstreamHash;
 use crate::metrics::UpstreamMetrics;

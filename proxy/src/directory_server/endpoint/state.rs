@@ -16,13 +16,17 @@ use super::loop_guard::LoopGuard;
 use super::probation::Probation;
 use super::root_dse::RootDse;
 use crate::config::UpstreamPolicy;
-use crate::directory_server::planner::Planner;
 use crate::log_throttle::LogThrottle;
 use bindproxy_core::failover::{ServerHealth, ServerPlan};
 
 /// The most connection attempts that are open at a server that is down. More would fill the backlog of a server that
 /// has paused, and at its return it would first have to work through connections whose clients have long given up.
 const MAX_CONNECTS_WHILE_DOWN: usize = 16;
+
+/// Makes a new failover plan after something has been observed at a server.
+pub(in crate::directory_server) trait Replan: Send + Sync {
+    fn replan(&self);
+}
 
 /// The state of an upstream that all workers share and that survives a reload.
 pub struct TargetState {
@@ -36,7 +40,7 @@ pub struct TargetState {
     pub(in crate::directory_server) health: Mutex<ServerHealth>,
     pub(in crate::directory_server) plan: ArcSwap<ServerPlan>,
     /// Set once the server is in use.
-    pub(in crate::directory_server) planner: OnceLock<Weak<Planner>>,
+    pub(in crate::directory_server) planner: OnceLock<Weak<dyn Replan>>,
     /// Limits the connection attempts while the server is down.
     pub(crate) connects_while_down: Semaphore,
     idle_limit: Mutex<IdleLimit>,

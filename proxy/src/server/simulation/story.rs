@@ -218,8 +218,8 @@ impl Stage<'_> {
         for member in &self.run.members {
             for address in (0..self.story.site.servers.len()).filter_map(|server| member.address(server)) {
                 let plan = address.plan();
-                writeln!(report, "{:?}: {:?} {:?} {:?}", address.socket, plan.tier, plan.diagnosis, plan.entries)
-                    .unwrap();
+                let entries = plan.entries.as_ref().map(|it| (&it.anonymous, &it.service_account));
+                writeln!(report, "{:?}: {:?} {:?} {:?}", address.socket, plan.tier, plan.diagnosis, entries).unwrap();
             }
         }
         report

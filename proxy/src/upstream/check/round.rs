@@ -144,7 +144,14 @@ impl Round {
         address.was_port_closed.store(is_port_closed, Ordering::Relaxed);
         let (mut connection, root) = match read {
             Ok(read) => read,
-            Err(error) => return fail(error),
+            Err(error) => {
+                // Such a failure may close the port before any client has made an attempt that would show the reason.
+                let is_definite = matches!(error, CheckError::Connect(_)) && error.failure() != Some(Failure::Timeout);
+                if is_definite && pace != Pace::ClosedPort {
+                    target.metrics.connect_failure(error.kind());
+                }
+                return fail(error);
+            }
         };
         if is_observed || address.plan().is_down {
             target.observe(&address, Observation::Answered);
