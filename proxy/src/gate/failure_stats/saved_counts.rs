@@ -196,7 +196,23 @@ impl Gate {
         self.failure_stats.custody.lock().add([id].into(), None, None);
     }
 
+    /// Members that start together ask each other before either has restored its state file, so that counts too.
     pub fn were_counts_handed_over(&self, id: CountsId) -> bool {
-        self.failure_stats.custody.lock().handed_over.contains(&id)
+        let custody = self.failure_stats.custody.lock();
+        custody.handed_over.contains(&id) || custody.saved.as_ref().is_some_and(|it| it.handed_over.contains(&id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::worker::tests::worker;
+
+    #[tokio::test]
+    async fn a_member_knows_which_counts_it_has_taken_over_before_it_restores_its_state_file() {
+        let [leaver, heir, restarted] = [(); 3].map(|()| worker().shared.gate.clone());
+        heir.note_handed_over_id(leaver.counts_id());
+        restarted.hold_saved_counts(heir.save_counts(true));
+        assert!(restarted.were_counts_handed_over(leaver.counts_id()));
+        assert!(!restarted.were_counts_handed_over(heir.counts_id()));
     }
 }

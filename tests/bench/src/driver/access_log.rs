@@ -70,11 +70,11 @@ impl Bench {
     }
 
     fn instructions_without_access_log(&mut self, baseline: Option<&Path>) -> Result<()> {
-        for (mode, decision) in [("login", Some("upstream")), ("search", None)] {
+        for (mode, decision, limit) in [("login", Some("upstream"), 0.95), ("search", None, 1.0)] {
             let load = format!("--mode {mode}");
             let operation =
                 Operation { directory: canned, members: 1, sections: "", prepare: |_| Ok(()), load: &load, decision };
-            self.compare_instructions(&format!("unlogged {mode}"), &operation, baseline, Target::AtMost(1.01))?;
+            self.compare_instructions(&format!("unlogged {mode}"), &operation, baseline, Target::AtMost(limit))?;
         }
         Ok(())
     }

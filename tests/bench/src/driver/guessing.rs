@@ -43,7 +43,7 @@ impl Bench {
             load: "--mode login --users 100",
             decision: Some("upstream"),
         };
-        self.compare_instructions("soft lockout login", &login, baseline, Target::AtMost(1.02))?;
+        self.compare_instructions("soft lockout login", &login, baseline, Target::AtMost(0.95))?;
 
         let slapd = systems::slapd_with_lockout(&self.yard, "ldap")?;
         let behind = Behind { address: slapd.address, tls: false };

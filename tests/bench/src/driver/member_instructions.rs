@@ -23,7 +23,7 @@ impl Bench {
             decision: Some("upstream"),
         };
         let refusal = Operation { load: "--mode bad-bind", decision: Some("cache_rejected"), ..login };
-        self.compare_instructions("login at 3 members", &login, baseline, Target::AtMost(1.02))?;
-        self.compare_instructions("refusal at 3 members", &refusal, baseline, Target::AtMost(1.02))
+        self.compare_instructions("login at 3 members", &login, baseline, Target::AtMost(0.95))?;
+        self.compare_instructions("refusal at 3 members", &refusal, baseline, Target::AtMost(1.0))
     }
 }
