@@ -7,7 +7,7 @@ use bindproxy_config::HealthCheck;
 use super::checks::Checks;
 use super::failed_logins::{FailedLogins, LoginHash};
 use super::plans::AddressPlan;
-use super::reach::{Failure, Outage, Source};
+use super::reach::{Observer, Outage, ReachFailure};
 use super::view::View;
 use super::withdrawal::Withdrawal;
 use crate::store::{ProvisionalFailure, ProvisionalFailures};
@@ -20,8 +20,8 @@ pub enum Observation<'a> {
     Answered,
     /// A check or a connection has failed, or a bind has timed out while nothing else was answered.
     Failed {
-        failure: Failure,
-        source: Source,
+        failure: ReachFailure,
+        source: Observer,
         policy: &'a HealthCheck,
         now: ProcessTick,
     },

@@ -25,10 +25,12 @@ pub(super) fn accept_common_losses(all: &mut [CheckedAddress<'_>]) {
             // A server that was gone before the loss cannot show it. But that alone must not excuse the only server
             // left, or a rebuild during a restart of the primary would go unnoticed.
             let is_shared = others().any(|(_, (_, theirs))| shares(theirs));
+            // The service account sees more, so a loss that anonymous clients see must wait for its answer.
+            let is_complete = !(matches!(loss, Loss::Anonymous(_)) && own.checks.has_had_account());
             others().all(|(_, (other, theirs))| {
                 shares(theirs)
                     || (is_shared && other.is_gone && other.checks.at <= own.checks.changed_at)
-                    || (own.preference.is_before(other.preference) && provably_lacks(other.checks, loss))
+                    || (is_complete && own.preference.is_before(other.preference) && provably_lacks(other.checks, loss))
             })
         };
         let accepted = losses.iter().enumerate().map(|(index, loss)| loss.as_ref().filter(|it| is_common(index, it)));

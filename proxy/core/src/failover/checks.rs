@@ -139,16 +139,19 @@ impl Checks {
                 let is_all = found.iter().all(|it| it.degradation == Degradation::Empty);
                 // A server that delays its rejections may not have answered the service account yet.
                 let is_pending = view.service_account == ServiceAccountView::Unanswered;
-                let lacks_account =
-                    (is_pending || view.lacks_service_account()) && self.baseline.service_account.is_some();
+                let lacks_account = (is_pending || view.lacks_service_account()) && self.has_had_account();
                 (if is_all && !lacks_account { Data::Emptied } else { Data::Rebuilding }, found)
             }
         };
         Some((data, Diagnosis { is_loss: true, ..found.into_iter().next()? }))
     }
 
+    pub(super) fn has_had_account(&self) -> bool {
+        self.baseline.service_account.is_some()
+    }
+
     pub(super) fn may_have_lost_account(&self, view: &View) -> bool {
-        view.lacks_service_account() && self.baseline.service_account.is_some()
+        view.lacks_service_account() && self.has_had_account()
     }
 
     /// Makes what is left after `loss` the new baseline.

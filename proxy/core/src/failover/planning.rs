@@ -10,8 +10,8 @@ use super::baselines::{CheckedAddress, accept_common_losses};
 use super::degradation::{Degradation, Diagnosis};
 use super::failed_logins::Logins;
 use super::findings::{Checked, Findings, findings};
-use super::plans::{AddressPlan, Advice, Plan, ServerPlan, State};
-use super::reach::{Failure, MAX_SERVER_PAUSE, Outage, Reach, time_until_down};
+use super::plans::{AddressPlan, Advice, Plan, ServerPlan, ShownState};
+use super::reach::{MAX_SERVER_PAUSE, Outage, Reach, ReachFailure, time_until_down};
 use super::rules::{Condition, Data, Preference, Requests, Tier, tier};
 use super::server::{ServerHealth, URGENT_CHECKS_DURATION};
 use super::timers::Timers;
@@ -41,7 +41,7 @@ pub struct AddressInput<'a> {
 }
 
 /// One address while the plan is made.
-struct Entry<'a> {
+struct PlannedAddress<'a> {
     input: AddressInput<'a>,
     server: usize,
     is_listed: bool,
@@ -60,11 +60,11 @@ pub fn plan(mut servers: Vec<ServerInput<'_>>, policy: &HealthCheck, now: Proces
     let mut entries = Vec::new();
     for (number, server) in servers.iter_mut().enumerate() {
         for input in std::mem::take(&mut server.addresses) {
-            entries.push(Entry::new(input, number, server, standbys[number], timers));
+            entries.push(PlannedAddress::new(input, number, server, standbys[number], timers));
         }
     }
-    accept_common_losses(&mut entries.iter_mut().filter_map(Entry::checked_address).collect::<Vec<_>>());
-    let all = findings(&entries.iter().map(Entry::checked).collect::<Vec<_>>());
+    accept_common_losses(&mut entries.iter_mut().filter_map(PlannedAddress::checked_address).collect::<Vec<_>>());
+    let all = findings(&entries.iter().map(PlannedAddress::checked).collect::<Vec<_>>());
     entries.iter_mut().zip(all).for_each(|(entry, found)| entry.take_findings(found, timers));
     let conditions: Vec<Condition> = entries.iter().map(|entry| entry.condition).collect();
     for (index, entry) in entries.iter_mut().enumerate() {
@@ -104,7 +104,7 @@ fn choose(servers: &[ServerInput<'_>], plans: &mut [(ServerPlan, Vec<AddressPlan
     }
 }
 
-impl<'a> Entry<'a> {
+impl<'a> PlannedAddress<'a> {
     fn new(
         input: AddressInput<'a>,
         number: usize,
@@ -201,7 +201,7 @@ impl<'a> Entry<'a> {
             data,
             reach,
             is_down: outage.is_some_and(|it| it.is_down),
-            is_untrusted: outage.is_some_and(|it| it.is_down && it.last == Failure::Tls),
+            is_untrusted: outage.is_some_and(|it| it.is_down && it.last == ReachFailure::Tls),
             is_stalled: fault.as_ref().is_some_and(|it| matches!(it.degradation, Degradation::BaseUnanswered(_))),
             has_answered: health.has_answered(self.input.last_heard),
             diagnosis: (lack.as_ref().map(|(_, found)| found).or(fault.as_ref()).cloned())
@@ -219,7 +219,8 @@ impl<'a> Entry<'a> {
                 .map(|it| it.patience(timers)),
             // A test that times out costs its client the connection. While the only server pauses, it could only harm.
             is_test_due: outage.is_some_and(|it| {
-                (has_replacement || (needs_sign_of_life && it.last == Failure::Other)) && it.is_test_due(policy, timers)
+                (has_replacement || (needs_sign_of_life && it.last == ReachFailure::Other))
+                    && it.is_test_due(policy, timers)
             }),
             needs_sign_of_life,
             logins: logins.state(),
@@ -280,9 +281,9 @@ impl ServerInput<'_> {
     ///
     /// The port stays open while an upstream leads back to the proxy, whose checks would otherwise report a refused
     /// connection instead of that configuration mistake.
-    fn closes_port(&self, listed: &[(&Entry<'_>, &AddressPlan)]) -> bool {
+    fn closes_port(&self, listed: &[(&PlannedAddress<'_>, &AddressPlan)]) -> bool {
         let availability = &self.health.availability;
-        let is_out = |(entry, plan): &(&Entry<'_>, &AddressPlan)| {
+        let is_out = |(entry, plan): &(&PlannedAddress<'_>, &AddressPlan)| {
             let is_confirmed = match self.is_resolvable {
                 true => entry.input.health.outage.is_some_and(|it| it.is_confirmed),
                 false => availability.has_recent_failure(),
@@ -293,7 +294,7 @@ impl ServerInput<'_> {
         (has_none || self.is_harmful()) && !availability.leads_back()
     }
 
-    fn plan(&self, listed: &[(&Entry<'_>, &AddressPlan)], is_standby: bool, timers: &Timers) -> ServerPlan {
+    fn plan(&self, listed: &[(&PlannedAddress<'_>, &AddressPlan)], is_standby: bool, timers: &Timers) -> ServerPlan {
         let ServerHealth { availability, has_served, last_fault, last_write_refused_elsewhere } = self.health;
         let is_up = availability.is_up();
         let addresses = || listed.iter().map(|(_, plan)| *plan);
@@ -317,9 +318,9 @@ impl ServerInput<'_> {
             tier,
             data,
             state: match (last_fault.as_ref().filter(|_| !is_up), best_up.and_then(|it| it.diagnosis.as_ref())) {
-                (Some(fault), _) => State::Down(fault.clone()),
-                (None, Some(diagnosis)) => State::Degraded(diagnosis.clone()),
-                (None, None) => State::Healthy,
+                (Some(fault), _) => ShownState::Down(fault.clone()),
+                (None, Some(diagnosis)) => ShownState::Degraded(diagnosis.clone()),
+                (None, None) => ShownState::Healthy,
             },
             last_fault: last_fault.clone(),
             is_up,
@@ -340,7 +341,7 @@ impl ServerInput<'_> {
     }
 }
 
-impl Entry<'_> {
+impl PlannedAddress<'_> {
     fn is_gone(&self) -> bool {
         self.condition.reach == Reach::Refusing || (self.condition.reach == Reach::Silent && self.condition.is_down)
     }

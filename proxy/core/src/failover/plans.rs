@@ -156,7 +156,7 @@ impl AddressPlan {
 
 /// The state to show.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum ShownState {
     Healthy,
     Degraded(Diagnosis),
     Down(Fault),
@@ -167,7 +167,7 @@ pub struct ServerPlan {
     /// That of its best address.
     pub tier: Tier,
     pub(super) data: Data,
-    pub state: State,
+    pub state: ShownState,
     /// The last failed check or connection attempt. It is kept until the server comes up after it was down.
     pub last_fault: Option<Fault>,
     pub is_up: bool,
@@ -218,7 +218,7 @@ impl Default for ServerPlan {
         Self {
             tier: Tier::Healthy,
             data: Data::Usable,
-            state: State::Healthy,
+            state: ShownState::Healthy,
             last_fault: None,
             is_up: true,
             has_failed: false,

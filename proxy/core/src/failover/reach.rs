@@ -18,7 +18,7 @@ const SIGN_OF_LIFE_DUE: Duration = Duration::from_secs(15);
 
 /// The way in which a connection or a check has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum ReachFailure {
     /// No answer came. The server may only have paused.
     Timeout,
     /// The handshake failed, for example because of the certificate.
@@ -31,7 +31,7 @@ pub enum Failure {
 
 /// Who has met a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum Observer {
     /// Clients can cause failures, for example with binds that wait for a second factor, so these never close the port.
     Client,
     Check,
@@ -73,7 +73,7 @@ pub(super) struct Outage {
     /// The start of the oldest request or connection attempt that is known to be unanswered.
     pub(super) unanswered_since: ProcessTick,
     failures: u32,
-    pub(super) last: Failure,
+    pub(super) last: ReachFailure,
     pub(super) is_down: bool,
     /// True once a check has failed.
     pub(super) is_confirmed: bool,
@@ -86,8 +86,8 @@ impl Outage {
     /// Returns the outage that `failure` begins or prolongs.
     pub(super) fn after(
         before: Option<Self>,
-        failure: Failure,
-        source: Source,
+        failure: ReachFailure,
+        source: Observer,
         policy: &HealthCheck,
         now: ProcessTick,
     ) -> Self {
@@ -101,20 +101,20 @@ impl Outage {
             last_test: now,
             last_passed_test: None,
         });
-        let failures = outage.failures.saturating_add(u32::from(source != Source::EarlyCheck));
-        let is_confirmed = outage.is_confirmed || source != Source::Client;
+        let failures = outage.failures.saturating_add(u32::from(source != Observer::EarlyCheck));
+        let is_confirmed = outage.is_confirmed || source != Observer::Client;
         Self { failures, last: failure, is_down: failures >= policy.failure_threshold, is_confirmed, ..outage }
     }
 
     /// `is_silent` is true if the address has been silent for [`MAX_SERVER_PAUSE`].
     pub(super) fn reach(self, is_silent: bool, has_connections: bool) -> Reach {
         match self.last {
-            Failure::Timeout if is_silent => Reach::Silent,
-            Failure::Timeout => Reach::Paused,
-            Failure::Busy => Reach::Full,
-            Failure::Tls if self.is_down => Reach::Refusing,
-            Failure::Tls | Failure::Other if has_connections && !is_silent => Reach::Full,
-            Failure::Tls | Failure::Other => Reach::Refusing,
+            ReachFailure::Timeout if is_silent => Reach::Silent,
+            ReachFailure::Timeout => Reach::Paused,
+            ReachFailure::Busy => Reach::Full,
+            ReachFailure::Tls if self.is_down => Reach::Refusing,
+            ReachFailure::Tls | ReachFailure::Other if has_connections && !is_silent => Reach::Full,
+            ReachFailure::Tls | ReachFailure::Other => Reach::Refusing,
         }
     }
 
@@ -125,7 +125,8 @@ impl Outage {
     /// Returns how long a request may wait at an address that has been silent for [`MAX_SERVER_PAUSE`]. That silence
     /// may include time without requests, so each request gets the full time until one has really waited that long.
     pub(super) fn patience(self, timers: &Timers) -> Duration {
-        let is_hopeless = self.last == Failure::Timeout && timers.has_passed(MAX_SERVER_PAUSE, self.unanswered_since);
+        let is_hopeless =
+            self.last == ReachFailure::Timeout && timers.has_passed(MAX_SERVER_PAUSE, self.unanswered_since);
         if is_hopeless { MIN_WAIT_FOR_SILENT_SERVER } else { MAX_SERVER_PAUSE }
     }
 
@@ -136,7 +137,7 @@ impl Outage {
     /// default, so the first result is there before [`Self::sends_clients_away`] decides. After a failure of TLS there
     /// is no test, because clients should leave a server that is not trusted even if it answers.
     pub(super) fn is_test_due(self, policy: &HealthCheck, timers: &Timers) -> bool {
-        self.last != Failure::Tls && timers.has_passed(time_until_down(policy) / 2, self.last_test)
+        self.last != ReachFailure::Tls && timers.has_passed(time_until_down(policy) / 2, self.last_test)
     }
 
     /// Returns true if the clients with open connections should leave too: the server is down, has been failing for

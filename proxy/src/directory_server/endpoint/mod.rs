@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::Guard;
-use bindproxy_core::failover::{ServerPlan, State};
+use bindproxy_core::failover::{ServerPlan, ShownState};
 use bindproxy_status::UpstreamReason;
 
 use self::answer_watch::AnswerWatch;
@@ -82,9 +82,11 @@ impl Target {
         let held = self.exhausted();
         let plan = self.plan();
         match (&plan.state, held) {
-            (State::Degraded(diagnosis), _) => Some(diagnosis.to_string()),
-            (State::Healthy, Some(held)) => Some(held.to_string()),
-            (State::Healthy | State::Down(_), _) => plan.last_fault.as_ref().map(|fault| fault.detail.clone()),
+            (ShownState::Degraded(diagnosis), _) => Some(diagnosis.to_string()),
+            (ShownState::Healthy, Some(held)) => Some(held.to_string()),
+            (ShownState::Healthy | ShownState::Down(_), _) => {
+                plan.last_fault.as_ref().map(|fault| fault.detail.clone())
+            }
         }
     }
 
@@ -92,10 +94,10 @@ impl Target {
     pub fn verdict(&self) -> (UpstreamReason, Option<String>) {
         let state = self.plan().state.clone();
         match (state, self.exhausted()) {
-            (State::Down(fault), _) => (fault.reason, Some(fault.public_text)),
-            (State::Degraded(diagnosis), _) => (diagnosis.degradation.reason(), Some(diagnosis.to_string())),
-            (State::Healthy, Some(held)) => (UpstreamReason::HeldByClients, Some(held.to_string())),
-            (State::Healthy, None) => (UpstreamReason::Healthy, None),
+            (ShownState::Down(fault), _) => (fault.reason, Some(fault.public_text)),
+            (ShownState::Degraded(diagnosis), _) => (diagnosis.degradation.reason(), Some(diagnosis.to_string())),
+            (ShownState::Healthy, Some(held)) => (UpstreamReason::HeldByClients, Some(held.to_string())),
+            (ShownState::Healthy, None) => (UpstreamReason::Healthy, None),
         }
     }
 

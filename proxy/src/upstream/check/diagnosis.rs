@@ -14,8 +14,8 @@ use crate::directory_server::connection::implicit_login::OwnIdentityError;
 use crate::directory_server::endpoint::{Target, TargetAddress};
 use crate::net::resolve::ResolveError;
 use crate::tls::TlsFault;
-use bindproxy_core::failover::Failure;
 use bindproxy_core::failover::Fault;
+use bindproxy_core::failover::ReachFailure;
 
 /// The ports of LDAPS and of the LDAPS global catalogue of Active Directory.
 const TLS_PORTS: [u16; 2] = [636, 3269];
@@ -87,7 +87,7 @@ fn reason_of_exchange(error: &ExchangeError) -> (UpstreamReason, String) {
 fn of_outage(target: &Target, error: &CheckError) -> Option<String> {
     let likely = match error {
         _ if !target.has_answered() => return None,
-        _ if error.failure() == Some(Failure::Timeout) => "paused or overloaded, or the network may have failed",
+        _ if error.failure() == Some(ReachFailure::Timeout) => "paused or overloaded, or the network may have failed",
         CheckError::Connect(ConnectError::Refused { .. }) => "stopped or restarting",
         CheckError::Exchange(ExchangeError::Lost(cause)) if TlsFault::of(cause).is_some() => return None,
         CheckError::Connect(ConnectError::Tls(TlsFault::Closed) | ConnectError::StartTls(ExchangeError::Lost(_)))

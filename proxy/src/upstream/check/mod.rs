@@ -30,9 +30,9 @@ use crate::directory_server::endpoint::mark::CheckMark;
 use crate::metrics::ConnectFailure;
 use crate::service_account::ServiceAccount;
 use crate::tls::TlsFault;
-use bindproxy_core::failover::Failure;
+use bindproxy_core::failover::ReachFailure;
 use bindproxy_core::failover::view::View;
-use bindproxy_core::failover::{AddressPlan, Observation, Source, Tier};
+use bindproxy_core::failover::{AddressPlan, Observation, Observer, Tier};
 
 const MESSAGE_ID: u32 = 1;
 const ROOT_ATTRIBUTES: &[&str] = &["supportedControl", "namingContexts", "defaultNamingContext", "isSynchronized"];
@@ -71,25 +71,25 @@ impl CheckError {
 
     /// Returns `None` if the error is the proxy's own, such as a lack of file descriptors, and so does not count
     /// against the server.
-    fn failure(&self) -> Option<Failure> {
+    fn failure(&self) -> Option<ReachFailure> {
         Some(match self {
             Self::Connect(ConnectError::NoDescriptor { .. }) => return None,
             Self::Connect(ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent(_)))
-            | Self::Exchange(ExchangeError::Timeout(_)) => Failure::Timeout,
-            Self::Connect(ConnectError::Tls(TlsFault::Closed)) => Failure::Other,
-            Self::Connect(ConnectError::Tls(_)) => Failure::Tls,
+            | Self::Exchange(ExchangeError::Timeout(_)) => ReachFailure::Timeout,
+            Self::Connect(ConnectError::Tls(TlsFault::Closed)) => ReachFailure::Other,
+            Self::Connect(ConnectError::Tls(_)) => ReachFailure::Tls,
             Self::Unavailable(code::BUSY) | Self::Connect(ConnectError::StartTlsRefused { code: code::BUSY, .. }) => {
-                Failure::Busy
+                ReachFailure::Busy
             }
             Self::Connect(_) | Self::Exchange(_) | Self::Unavailable(_) | Self::OwnIdentity(_) | Self::LeadsBack => {
-                Failure::Other
+                ReachFailure::Other
             }
         })
     }
 
     /// Counts the error against its address. Logs it if that address goes down while the server may have other healthy
     /// ones.
-    fn note(&self, target: &Target, address: &Address, source: Source, policy: &HealthCheck, now: ProcessTick) {
+    fn note(&self, target: &Target, address: &Address, source: Observer, policy: &HealthCheck, now: ProcessTick) {
         let Some(failure) = self.failure() else { return };
         let is_in_use = |plan: &AddressPlan| plan.has_answered && !plan.is_down;
         let was_in_use = is_in_use(&address.plan());
@@ -301,9 +301,9 @@ pub async fn connect_to_one_of(
         Ok(connection)
     };
     let attempt = async |address: Arc<Address>| {
-        open(&address)
-            .await
-            .inspect_err(|error: &CheckError| error.note(target, &address, Source::Client, policy, dialer.clock.now()))
+        open(&address).await.inspect_err(|error: &CheckError| {
+            error.note(target, &address, Observer::Client, policy, dialer.clock.now())
+        })
     };
     let opened = race::first_success(addresses, head_start.min(left()), &attempt).await;
     opened.map_err(|errors| CheckError::most_informative(errors, limit))

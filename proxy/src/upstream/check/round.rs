@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bindproxy_core::failover::{Failure, Observation, Reach, Source, Tier};
+use bindproxy_core::failover::{Observation, Observer, Reach, ReachFailure, Tier};
 use bindproxy_help_desk::words::rfc3339;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -114,8 +114,9 @@ impl Round {
     ) -> Option<Result<(), CheckError>> {
         let is_observed = self.policy.enabled || pace != Pace::Regular || !self.targets.is_current(target);
         let fail = |error: CheckError| {
-            let counts = pace == Pace::Regular || (pace == Pace::Outage && error.failure() != Some(Failure::Timeout));
-            let source = if counts { Source::Check } else { Source::EarlyCheck };
+            let counts =
+                pace == Pace::Regular || (pace == Pace::Outage && error.failure() != Some(ReachFailure::Timeout));
+            let source = if counts { Observer::Check } else { Observer::EarlyCheck };
             if is_observed {
                 error.note(target, &address, source, &self.policy, self.dialer.clock.now());
             }
@@ -146,7 +147,8 @@ impl Round {
             Ok(read) => read,
             Err(error) => {
                 // Such a failure may close the port before any client has made an attempt that would show the reason.
-                let is_definite = matches!(error, CheckError::Connect(_)) && error.failure() != Some(Failure::Timeout);
+                let is_definite =
+                    matches!(error, CheckError::Connect(_)) && error.failure() != Some(ReachFailure::Timeout);
                 if is_definite && pace != Pace::ClosedPort {
                     target.metrics.connect_failure(error.kind());
                 }

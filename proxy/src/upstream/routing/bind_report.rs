@@ -17,7 +17,7 @@ use bindproxy_core::failover::Observation;
 use bindproxy_core::failover::lacks_logon_server;
 use bindproxy_core::failover::view::BindAnswer;
 use bindproxy_core::failover::{Degradation, Diagnosis};
-use bindproxy_core::failover::{Failure, Reach, Source};
+use bindproxy_core::failover::{Observer, Reach, ReachFailure};
 
 /// A bind that the directory has answered.
 pub struct AnsweredBind<'a> {
@@ -71,7 +71,7 @@ impl Routing {
             target.record_health(Err(Some(silence(limit))), policy);
             target.observe(
                 address,
-                Observation::Failed { failure: Failure::Timeout, source: Source::Client, policy, now },
+                Observation::Failed { failure: ReachFailure::Timeout, source: Observer::Client, policy, now },
             );
             target.observe(address, Observation::Unanswered { since: now.before(limit) });
         }

@@ -26,7 +26,7 @@ use crate::directory_server::endpoint::route::Route;
 use bindproxy_core::failover::Advice;
 use bindproxy_core::failover::Observation;
 use bindproxy_core::failover::view::is_server_fault;
-use bindproxy_core::failover::{Failure, Source, Standing, Tier};
+use bindproxy_core::failover::{Observer, ReachFailure, Standing, Tier};
 
 /// The server of a connection. Unlike the connection, it can be examined while an exchange is in progress.
 pub struct Destination {
@@ -154,10 +154,10 @@ impl Routing {
     pub(super) fn record_overdue(&self, target: &Target, head_start: Duration) {
         self.record_connect_failure(target, &CheckError::Connect(ConnectError::Timeout(head_start)));
         let (targets, now) = (self.targets(), self.now());
-        let (failure, policy) = (Failure::Timeout, &targets.policy.health_check);
+        let (failure, policy) = (ReachFailure::Timeout, &targets.policy.health_check);
         // The attempt has not tried the degraded addresses, so it says nothing about them.
         for address in target.state.addresses.listed().iter().filter(|it| it.plan().tier <= Tier::Down) {
-            target.observe(address, Observation::Failed { failure, source: Source::Client, policy, now });
+            target.observe(address, Observation::Failed { failure, source: Observer::Client, policy, now });
         }
     }
 }

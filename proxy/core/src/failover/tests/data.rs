@@ -7,7 +7,7 @@ use super::super::view::BaseAnswer::{
     Unsynchronized,
 };
 use super::super::view::{BindAnswer, ServiceAccountView, View};
-use super::super::{Advice, Observation, State};
+use super::super::{Advice, Observation, ShownState};
 use super::{Site, TIMEOUT, anonymous, bases, closed, logged_in};
 use crate::time::ProcessTick;
 
@@ -160,7 +160,7 @@ fn a_rebuilding_server_waits_until_the_others_have_been_out_for_two_minutes() {
             assert_eq!(plan.expires, ProcessTick(site.now.0 + 1));
             let plan = site.pass(1).plan();
             assert_eq!((plan.servers[1].0.tier, plan.is_cut_off), (Substitute, false), "{after:?}");
-            assert!(plan.servers[1].0.is_chosen && matches!(plan.servers[1].0.state, State::Degraded(_)));
+            assert!(plan.servers[1].0.is_chosen && matches!(plan.servers[1].0.state, ShownState::Degraded(_)));
             site.check_one(1, &before);
             assert_eq!(site.tiers()[1], Healthy);
         }
@@ -204,7 +204,7 @@ fn what_every_server_has_lost_is_the_new_baseline() {
         assert_eq!(site.tiers(), [Healthy; 2]);
         let mut only = Site::showing(&[before]);
         only.show(&[after]);
-        assert_eq!(only.server(0).state, State::Healthy);
+        assert_eq!(only.server(0).state, ShownState::Healthy);
     }
 }
 

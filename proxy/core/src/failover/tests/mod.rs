@@ -11,8 +11,8 @@ use bindproxy_status::UpstreamReason;
 
 use super::view::{BaseAnswer, Bases, ServiceAccountView, View};
 use super::{
-    AddressHealth, AddressInput, AddressPlan, Failure, Fault, Observation, Plan, Preference, ServerHealth, ServerInput,
-    ServerPlan, Source, Tier, plan,
+    AddressHealth, AddressInput, AddressPlan, Fault, Observation, Observer, Plan, Preference, ReachFailure,
+    ServerHealth, ServerInput, ServerPlan, Tier, plan,
 };
 use crate::time::ProcessTick;
 
@@ -90,7 +90,7 @@ impl Site {
         self.plan();
     }
 
-    fn fail(&mut self, number: usize, failure: Failure, source: Source, times: u32) {
+    fn fail(&mut self, number: usize, failure: ReachFailure, source: Observer, times: u32) {
         let policy = &HealthCheck::default();
         for _ in 0..times {
             self.servers[number].health.record(Err(fault(UpstreamReason::ConnectFailed)), policy);
@@ -100,7 +100,7 @@ impl Site {
     }
 
     fn stop(&mut self, number: usize) {
-        self.fail(number, Failure::Other, Source::Check, 3);
+        self.fail(number, ReachFailure::Other, Observer::Check, 3);
     }
 
     fn observe(&mut self, number: usize, observation: Observation<'_>) {

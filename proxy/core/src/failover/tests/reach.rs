@@ -6,10 +6,10 @@ use bindproxy_config::HealthCheck;
 use bindproxy_status::UpstreamReason;
 
 use super::super::Advice::{self, CutOff, Leave, Stay};
-use super::super::Failure::{Busy, Other, Timeout, Tls};
-use super::super::Source::{Check, Client, EarlyCheck};
+use super::super::Observer::{Check, Client, EarlyCheck};
+use super::super::ReachFailure::{Busy, Other, Timeout, Tls};
 use super::super::view::BaseAnswer::{Entry, Unanswered};
-use super::super::{LoginHash, Logins, Observation, Reach, Standing, State, Tier};
+use super::super::{LoginHash, Logins, Observation, Reach, ShownState, Standing, Tier};
 use super::{Site, TIMEOUT, anonymous, fault};
 use crate::time::ProcessTick;
 
@@ -108,7 +108,7 @@ fn a_harmful_server_is_never_tried_and_a_loop_keeps_the_port_open() {
         site.servers[0].health.record(Err(fault(reason)), &HealthCheck::default());
         let server = site.server(0);
         assert_eq!((server.is_worth_trying, server.leads_back, site.plan().is_cut_off), (false, is_loop, !is_loop));
-        assert_eq!(server.state, State::Down(fault(reason)));
+        assert_eq!(server.state, ShownState::Down(fault(reason)));
     }
 }
 

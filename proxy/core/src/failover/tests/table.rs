@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::super::view::BaseAnswer::{self, Fails, Missing, Synchronized, Unsynchronized};
 use super::super::view::{BindAnswer, ServiceAccountView, View};
-use super::super::{Advice, Failure, LoginHash, Observation, Plan, Source, Tier};
+use super::super::{Advice, LoginHash, Observation, Observer, Plan, ReachFailure, Tier};
 use super::{Site, anonymous, bases};
 use crate::time::ProcessTick;
 
@@ -55,13 +55,13 @@ fn plan(states: [State; 2], has_priorities: bool) -> Plan {
         site.pass(5_000);
         for (number, (reach, rest)) in states.into_iter().enumerate() {
             let (last_check, failure, times) = match reach {
-                'f' => (180, Failure::Busy, 1),
-                'p' => (180, Failure::Timeout, 1),
-                'd' => (180, Failure::Timeout, 3),
-                'r' => (180, Failure::Other, 3),
-                's' => (155, Failure::Timeout, 3),
-                'o' => (55, Failure::Other, 3),
-                _ => (180, Failure::Other, 0),
+                'f' => (180, ReachFailure::Busy, 1),
+                'p' => (180, ReachFailure::Timeout, 1),
+                'd' => (180, ReachFailure::Timeout, 3),
+                'r' => (180, ReachFailure::Other, 3),
+                's' => (155, ReachFailure::Timeout, 3),
+                'o' => (55, ReachFailure::Other, 3),
+                _ => (180, ReachFailure::Other, 0),
             };
             let last_faultless = last_check - if rest == 'G' { 35 } else { 10 };
             if [0, last_faultless, last_check - 5, last_check].contains(&second) {
@@ -73,7 +73,7 @@ fn plan(states: [State; 2], has_priorities: bool) -> Plan {
                     site.observe(number, Observation::RefusedGoodPassword { login, is_suspect: true, now });
                     site.observe(number, Observation::LoginElsewhere { login, is_accepted: rest == 'L', now });
                 }
-                site.fail(number, failure, Source::Check, times);
+                site.fail(number, failure, Observer::Check, times);
             }
         }
     }
