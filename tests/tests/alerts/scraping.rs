@@ -20,7 +20,8 @@ fn proxy() -> Proxy {
     let configuration = Configuration::default()
         .upstream("dc1", &Endpoint::tcp(ports::free_address()), "")
         .upstream("dc2", &Endpoint::tcp(ports::free_address()), "")
-        .section("upstreamPolicy", "healthCheck: {intervalSeconds: 1, failureThreshold: 1}");
+        .section("upstreamPolicy", "healthCheck: {intervalSeconds: 1, failureThreshold: 1}")
+        .answering_when_down();
     configuration.start()
 }
 
