@@ -3,8 +3,6 @@
 //! `BINDPROXY_SIMULATION_SEED=N` replays one. `BINDPROXY_SIMULATION_SEEDS=N` runs that many, starting at
 //! `BINDPROXY_SIMULATION_FIRST`.
 
-use std::ops::Range;
-
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -111,15 +109,12 @@ fn weight(event: &Event) -> u32 {
     }
 }
 
-fn play_seeds(seeds: Range<u64>) {
-    play_all(&seeds.map(|seed| (format!("BINDPROXY_SIMULATION_SEED={seed}"), story_of(seed))).collect::<Vec<_>>());
-}
-
 #[test]
 fn random_stories_go_no_worse_than_in_their_direct_twins() {
     let first = variable("SEED").or(variable("FIRST")).unwrap_or(0);
     let count = variable("SEED").map_or(variable("SEEDS").unwrap_or(QUICK_SEEDS), |_| 1);
-    play_seeds(first..first + count);
+    let stories = (first..first + count).map(|seed| (format!("BINDPROXY_SIMULATION_SEED={seed}"), story_of(seed)));
+    play_all(&stories.collect::<Vec<_>>());
 }
 
 #[test]
@@ -127,15 +122,5 @@ fn a_story_replays_exactly() {
     for story in (0..variable("SEEDS").map_or(4, |seeds| seeds / 100)).map(story_of) {
         let [first, second] = [(); 2].map(|()| story.play().trace);
         assert_eq!(first.lines().zip(second.lines()).find(|(first, second)| first != second), None, "{story:?}");
-    }
-}
-
-mod slow {
-    use super::*;
-
-    #[test]
-    #[ignore = "make test-slow"]
-    fn more_random_stories_go_no_worse_than_in_their_direct_twins() {
-        play_seeds(QUICK_SEEDS..40);
     }
 }
