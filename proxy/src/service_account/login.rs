@@ -363,7 +363,9 @@ impl ServiceAccount {
         let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))
             && self.lacks_policy_control(verdict.as_ref())
             && !kind.is_some_and(Kind::hides_missing_accounts);
-        if *lacks_account.as_ref().unwrap_or(&seems_missing) {
+        // The entry may have been replicated while a delayed rejection was on its way.
+        let was_missing = seems_missing && login.attempts.lock().has_seen_policy_control(Some(&server));
+        if was_missing || *lacks_account.as_ref().unwrap_or(&seems_missing) {
             let refusal = refusal.of_missing_account();
             self.refused(login, &server, refusal, None);
             return Err(ReadError::CredentialsRefused(refusal));

@@ -145,6 +145,10 @@ impl AddressHealth {
 
     fn record_check(&mut self, view: View, began: ProcessTick, policy: &HealthCheck) {
         let before = self.checks.as_ref().map(|checks| checks.latest.answered.clone());
+        // A database that has stalled explains the bind timeouts, so they must not keep the server degraded afterward.
+        if self.checks.as_ref().is_some_and(Checks::has_stalled) && !view.has_unanswered_base() {
+            self.failed_logins.answered();
+        }
         let checks = Checks::after(self.checks.take(), view, began, policy.failure_threshold == 1);
         let view = &checks.latest.answered;
         // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have

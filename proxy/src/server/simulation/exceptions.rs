@@ -2,11 +2,11 @@
 
 use super::case::Case;
 use super::cast::Application::{NeverReconnects, Partner};
-use super::client::Response::{Error, Refused};
+use super::client::Response::{Error, Refused, TimedOut};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
     BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
-    SearchFailedBesideWorkingServer, ServiceAccountFailedAgain, UnansweredRequestImprovedHealth,
+    SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently, UnansweredRequestImprovedHealth,
 };
 use super::site::Condition::{Silent, Stalled, Up};
 use super::site::{Data, Event, Site};
@@ -21,6 +21,7 @@ const LAST_RESORT: u64 = 45;
 const DETECTION: u64 = 18;
 /// The proxy waits 25 seconds from the start of the last answered health check, so at least this long.
 const PAUSE: u64 = 17;
+const EJECTION: u64 = 60;
 const REQUEST_TIMEOUT: u64 = 10;
 const EVER: u64 = 86_400;
 
@@ -79,6 +80,15 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
+        name: "with soft lockout, a password waits for an account read whose login is rejected slowly",
+        page: "design/binds.md#when-an-account-is-read",
+        applies: |it| {
+            let is_slow = it.site().has_soft_lockout && it.site().rejection_seconds > REQUEST_TIMEOUT;
+            let lacks_account = |site: &Site| site.has_service_account && !site.has(|it| it.data != Data::Empty);
+            it.is(NotServed) && it.got(TimedOut) && is_slow && it.ever(0, lacks_account)
+        },
+    },
+    Exception {
         name: "all servers stall for 25 seconds",
         page: LIMITATIONS,
         applies: |it| {
@@ -111,14 +121,22 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
+        name: "a server that has rejected correct passwords stays degraded for 60 seconds",
+        page: "design/upstreams.md#logins-that-fail-on-one-server",
+        applies: |it| {
+            let site = it.timeline.at(it.difference.from);
+            let was_incomplete = |server: usize| it.ever(EJECTION, |site| site.servers[server].data != Data::Complete);
+            let mut working = site.in_use().filter(|server| site.servers[*server].works());
+            it.is(NotServed) && it.got(Error(BUSY)) && it.has_standby() && working.all(was_incomplete)
+        },
+    },
+    Exception {
         name: "concurrent logins of the service account fail together",
         page: "design/binds.md#logins-of-the-proxys-service-account",
         applies: |it| {
             let hangs = |site: &Site| site.has(|it| matches!(it.condition, Silent | Stalled));
-            let has_queue = it.site().rejection_seconds > 0 || it.ever(REQUEST_TIMEOUT, hangs);
-            it.is(Violates(ServiceAccountFailedAgain))
-                && has_queue
-                && it.has_event(2 + it.site().rejection_seconds.min(2), |it| it == Event::ChangePassword)
+            let has_queue = it.site().rejection_seconds > 0 || it.ever(EVER, hangs);
+            it.is(Violates(ServiceAccountFailedConcurrently)) && has_queue
         },
     },
     Exception {

@@ -39,6 +39,8 @@ pub enum Violation {
     ClientStayedTooLong,
     ValidChangeWaits,
     ServiceAccountFailedAgain,
+    /// The same, but only because several logins were in flight when the first one failed.
+    ServiceAccountFailedConcurrently,
     OldPasswordFailedAgain,
     InventedResult,
     SearchFailedBesideWorkingServer,
@@ -52,8 +54,9 @@ impl Violation {
     /// servers that respond at once to a connection and to a rejected bind.
     pub fn applies_at(self, site: &Site) -> bool {
         let is_prompt = site.has_health_checks && site.rejection_seconds == 0 && site.accepts_per_second.is_none();
-        is_prompt
-            || matches!(self, Self::ServiceAccountFailedAgain | Self::OldPasswordFailedAgain | Self::InventedResult)
+        let is_of_service_account =
+            matches!(self, Self::ServiceAccountFailedAgain | Self::ServiceAccountFailedConcurrently);
+        is_prompt || is_of_service_account || matches!(self, Self::OldPasswordFailedAgain | Self::InventedResult)
     }
 }
 
@@ -179,6 +182,15 @@ impl Oracle {
         }
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
+        }
+        // A restart loses the rejections that the server was delaying, so no client could have learned of them.
+        if let Event::Becomes(restarted, Condition::Refusing) | Event::Holds(restarted, Data::Empty | Data::Partial) =
+            event
+        {
+            let is_lost =
+                |(at, server): &(u64, usize)| *server == restarted && at + self.site.rejection_seconds > self.now;
+            self.rejections.values_mut().for_each(|it| it.retain(|rejection| !is_lost(rejection)));
+            self.rejections.retain(|_, it| !it.is_empty());
         }
         self.update(run, 0);
     }
@@ -310,8 +322,11 @@ impl Oracle {
             }
             Logged::ServiceAccountFailed { password } => {
                 self.rejections.entry(password).or_default().push((self.now, server));
-                if self.rejections[&password].len() > self.allowed_failures(password) {
+                let (rejections, allowed) = (&self.rejections[&password], self.allowed_failures(password));
+                if 1 + rejections.iter().filter(|(at, _)| *at > rejections[0].0 + 1).count() > allowed {
                     return Err(Violation::ServiceAccountFailedAgain);
+                } else if rejections.len() > allowed {
+                    return Err(Violation::ServiceAccountFailedConcurrently);
                 }
             }
         }

@@ -10,7 +10,7 @@ use super::site::Naming::*;
 use super::site::Site;
 use super::story::Story;
 
-fn play(stories: impl IntoIterator<Item = Story>) {
+pub(super) fn play(stories: impl IntoIterator<Item = Story>) {
     play_all(
         &stories.into_iter().zip(1..).map(|(story, number)| (format!("story {number}"), story)).collect::<Vec<_>>(),
     );

@@ -25,6 +25,8 @@ pub struct Record {
     pub failures: BTreeMap<(String, String), Vec<(Duration, usize)>>,
     /// When and where a server that lacks the account has rejected each name's correct password.
     pub false_rejections: BTreeMap<String, Vec<(Duration, usize)>>,
+    /// How often a server that lacks the account has rejected each name with an incorrect password.
+    pub uncounted: BTreeMap<(String, String), usize>,
     /// False if the only clients are phones.
     pub has_logins: bool,
     pub violations: Vec<(Duration, Violation)>,
@@ -42,7 +44,8 @@ impl Record {
             match (it.password == CORRECT, it.has_account) {
                 (true, false) => record.false_rejections.entry(it.name).or_default().push(place),
                 (false, true) => record.failures.entry((it.name, it.password)).or_default().push(place),
-                _ => {}
+                (false, false) => *record.uncounted.entry((it.name, it.password)).or_default() += 1,
+                (true, true) => {}
             }
         }
         record
@@ -96,7 +99,8 @@ pub fn differences<'a>(proxied: &'a Record, direct: &Record, timeline: &Timeline
     }
     for (login, failures) in proxied.failures.iter().filter(|((name, _), _)| is_cast(name)) {
         // Each password may fail once, even if the twin has reached no server with it.
-        let allowed = direct.failures.get(login).map_or(1, Vec::len);
+        // A server that lacks the account counts nothing, so leaving it would otherwise count as harm.
+        let allowed = direct.failures.get(login).map_or(1, Vec::len) + direct.uncounted.get(login).unwrap_or(&0);
         if let Some((at, _)) = failures.get(allowed) {
             let detail = format!("{login:?} fails at {failures:?}, but directly at most {allowed} times");
             found.push(whole(Harm::MoreFailures, failures[allowed - 1].0, *at, detail));

@@ -66,7 +66,7 @@ pub async fn run(current: impl Fn() -> Arc<Targets>, dialer: Arc<Dialer>, sweep:
             sweep();
         }
         is_requested &= !is_cut_off;
-        if is_requested || targets.are_all_failing() {
+        if is_requested || is_cut_off || targets.are_all_failing() {
             let needed = targets.iter().filter(|it| it.plan().tier != Tier::Skipped && !it.plan().leads_back);
             let addresses =
                 needed.clone().flat_map(|it| it.state.addresses.listed().into_iter().map(move |at| (it, at)));

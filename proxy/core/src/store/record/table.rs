@@ -4,6 +4,8 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use hashbrown::HashTable;
+
 use super::event::{AccountEvent, AccountFact, RecordKey};
 use super::{EVENT_RETENTION, Record};
 use crate::store::key::NameKey;
@@ -28,7 +30,7 @@ pub(in crate::store) struct Records {
 struct RecordTable {
     slab: Slab<(RecordKey, Arc<Record>)>,
     by_key: HashMap<RecordKey, u32>,
-    by_name: HashMap<NameKey, u32>,
+    by_name: HashTable<(NameKey, u32)>,
     events: usize,
     quota: usize,
     evicted: u64,
@@ -52,7 +54,7 @@ impl Records {
 
     /// Returns the record of the account that has this name, or else that of the name.
     pub(in crate::store) fn of_name(&self, name: NameKey) -> Option<(RecordKey, &Arc<Record>)> {
-        match self.accounts.by_name.get(&name).and_then(|slot| self.accounts.slab.get(*slot)) {
+        match self.accounts.slot_of(name).and_then(|slot| self.accounts.slab.get(slot)) {
             Some((record_key, record)) => Some((*record_key, record)),
             None => Some((RecordKey::Name(name), self.get(RecordKey::Name(name))?)),
         }
@@ -122,7 +124,7 @@ impl RecordTable {
         Self {
             slab: Slab::new(),
             by_key: HashMap::new(),
-            by_name: HashMap::new(),
+            by_name: HashTable::new(),
             events: 0,
             quota,
             evicted: 0,
@@ -131,11 +133,15 @@ impl RecordTable {
         }
     }
 
+    fn slot_of(&self, name: NameKey) -> Option<u32> {
+        self.by_name.find(name.table_hash(), |it| it.0 == name).map(|it| it.1)
+    }
+
     fn add(&mut self, record_key: RecordKey, event: AccountEvent) -> bool {
         let slot = *self.by_key.entry(record_key).or_insert_with(|| self.slab.insert((record_key, Arc::default())));
         let is_new = self.edit(slot, |record| record.add(event)) == Some(true);
         if let Some(name) = event.kind.name().filter(|_| is_new) {
-            self.by_name.insert(name, slot);
+            self.by_name.entry(name.table_hash(), |it| it.0 == name, |it| it.0.table_hash()).insert((name, slot));
         }
         if self.events > self.quota {
             self.make_room(slot);
@@ -187,8 +193,8 @@ impl RecordTable {
         }
         let kept: Vec<NameKey> = record.names().collect();
         for name in names.iter().filter(|name| !kept.contains(name)) {
-            if self.by_name.get(name) == Some(&slot) {
-                self.by_name.remove(name);
+            if let Ok(entry) = self.by_name.find_entry(name.table_hash(), |it| *it == (*name, slot)) {
+                entry.remove();
             }
         }
         if record.events.is_empty() {
@@ -210,7 +216,7 @@ mod tests {
     use crate::store::source::SourceTag;
 
     fn bytes(number: u64) -> [u8; 16] {
-        u128::from(number).to_le_bytes()
+        (u128::from(number) << 64).to_le_bytes()
     }
 
     fn guess(number: u64) -> AccountEvent {
@@ -279,7 +285,7 @@ mod tests {
         let mut table = RecordTable::new(100);
         (0..1_000).for_each(|number| log_in(&mut table, number));
         assert!(table.events <= 100 && table.by_name.len() <= table.by_key.len(), "{table:?}");
-        assert!(table.by_name.contains_key(&NameKey(bytes(999))));
+        assert!(table.slot_of(NameKey(bytes(999))).is_some());
     }
 
     #[test]
