@@ -5,10 +5,11 @@ use super::cast::Application::{NeverReconnects, Partner};
 use super::client::Response::{Error, Refused, TimedOut};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
-    BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
-    SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently, UnansweredRequestImprovedHealth,
+    BindAtEmptyServer, ClientStayedTooLong, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer,
+    OldPasswordFailedAgain, SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently,
+    UnansweredRequestImprovedHealth,
 };
-use super::site::Condition::{Silent, Stalled, Up};
+use super::site::Condition::{Busy, Silent, Stalled, Up};
 use super::site::{Data, Event, Site};
 use super::twin::Harm::{CorrectPasswordRejected, MoreFailures, NotServed, Violates};
 use crate::codec::code::BUSY;
@@ -85,7 +86,7 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let is_slow = it.site().has_soft_lockout && it.site().rejection_seconds > REQUEST_TIMEOUT;
             let lacks_account = |site: &Site| site.has_service_account && !site.has(|it| it.data != Data::Empty);
-            it.is(NotServed) && it.got(TimedOut) && is_slow && it.ever(0, lacks_account)
+            it.is(NotServed) && it.got(TimedOut) && is_slow && it.ever(FAILOVER, lacks_account)
         },
     },
     Exception {
@@ -127,7 +128,9 @@ pub const EXCEPTIONS: &[Exception] = &[
             let site = it.timeline.at(it.difference.from);
             let was_incomplete = |server: usize| it.ever(EJECTION, |site| site.servers[server].data != Data::Complete);
             let mut working = site.in_use().filter(|server| site.servers[*server].works());
-            it.is(NotServed) && it.got(Error(BUSY)) && it.has_standby() && working.all(was_incomplete)
+            let stays = it.is(Violates(ClientStayedTooLong)) || it.is(Violates(LoginFailedBesideHealthyServer));
+            let is_lost = (it.is(NotServed) && it.got(Error(BUSY))) || stays;
+            is_lost && site.has(|it| it.is_in_use() && it.condition == Busy) && working.all(was_incomplete)
         },
     },
     Exception {
