@@ -62,12 +62,14 @@ impl SentLogin {
             }
             let (plan, waited) = (connection.address.plan(), service_account.clock.now().since(began));
             // A server that only delays its rejections still answers the health checks.
-            let timeouts = if plan.is_stalled { 1 } else { MAX_TIMEOUTS };
-            if plan.reach != Reach::Answering || waited >= timeouts * service_account.request_timeout {
+            if plan.reach != Reach::Answering
+                || plan.is_stalled
+                || waited >= MAX_TIMEOUTS * service_account.request_timeout
+            {
                 break None;
             }
             // One server whose binds hang must not keep the service account from the others of its group.
-            if plan.is_stalled || waited >= service_account.request_timeout {
+            if waited >= service_account.request_timeout {
                 self.lease = Lease::default();
             }
         };

@@ -52,14 +52,8 @@ fn the_service_account_logs_in_at_a_standby_that_fills_during_a_slow_rejection()
 }
 
 #[test]
-fn a_slow_rejection_of_the_service_account_is_awaited_just_after_a_stall() {
-    let steps = [(Becomes(0, Busy), 22), (ChangePassword, 13), (Becomes(0, Stalled), 21), (Becomes(0, Up), 20)];
-    let site = Site {
-        shares_connections: true,
-        shows_users: true,
-        rejection_seconds: 2,
-        cache_ttl_seconds: None,
-        ..Site::of(&[Own]).with_service_account()
-    };
-    play([Story { offset_milliseconds: 1_612, ..Story::of(site, &steps) }]);
+fn members_do_not_each_leave_a_service_account_login_waiting_at_a_stalled_server() {
+    let steps = [(Becomes(0, Busy), 22), (ChangePassword, 34), (Becomes(0, Stalled), 13), (Becomes(0, Up), 1)];
+    let site = Site { shows_users: true, members: 3, cache_ttl_seconds: None, ..Site::of(&[Own; 2]) };
+    play([Story { traffic: SearchesFirst, ..Story::of(site.with_service_account(), &steps) }]);
 }
