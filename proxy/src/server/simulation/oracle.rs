@@ -39,7 +39,7 @@ pub enum Violation {
     ClientStayedTooLong,
     ValidChangeWaits,
     ServiceAccountFailedAgain,
-    /// The same, but only because several logins were in flight when the first one failed.
+    /// The same, but only because several logins were in flight when the password was changed.
     ServiceAccountFailedConcurrently,
     OldPasswordFailedAgain,
     InventedResult,
@@ -125,6 +125,7 @@ pub struct Oracle {
     has_known_good_passwords: bool,
     /// The password in the directory at the start.
     first_password: u32,
+    last_password_change: Option<u64>,
     has_edit: bool,
     /// True once a configuration change may have made the service account log in at new servers to test them.
     has_trial: bool,
@@ -161,6 +162,7 @@ impl Oracle {
             },
             old_password_failures: BTreeMap::new(),
             first_password: site.directory_password,
+            last_password_change: None,
             has_edit: false,
             has_trial: false,
             site,
@@ -179,6 +181,9 @@ impl Oracle {
         // that a suspect server rejects is forwarded a second time.
         if self.has_known_good_passwords && matches!(event, Event::Holds(_, Data::Empty | Data::Partial)) {
             self.old_password_allowance += 2;
+        }
+        if event == Event::ChangePassword {
+            self.last_password_change = Some(self.now);
         }
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
@@ -323,7 +328,9 @@ impl Oracle {
             Logged::ServiceAccountFailed { password } => {
                 self.rejections.entry(password).or_default().push((self.now, server));
                 let (rejections, allowed) = (&self.rejections[&password], self.allowed_failures(password));
-                if 1 + rejections.iter().filter(|(at, _)| *at > rejections[0].0 + 1).count() > allowed {
+                let in_flight_until = self.last_password_change.map(|at| at + 2 + self.site.rejection_seconds.min(2));
+                let later = rejections[1..].iter().filter(|(at, _)| in_flight_until.is_none_or(|until| *at > until));
+                if 1 + later.count() > allowed {
                     return Err(Violation::ServiceAccountFailedAgain);
                 } else if rejections.len() > allowed {
                     return Err(Violation::ServiceAccountFailedConcurrently);
