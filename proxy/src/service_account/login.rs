@@ -360,12 +360,15 @@ impl ServiceAccount {
         // permanently stop the service account's logins at its group of servers.
         let kind = self.kind_of_any_server();
         let expects_control = kind.is_some() && login.attempts.lock().has_seen_policy_control(None);
-        let seems_missing = (expects_control || earlier.is_some_and(Refusal::is_of_missing_account))
+        let was_missing = earlier.is_some_and(Refusal::is_of_missing_account);
+        let seems_missing = (expects_control || was_missing)
             && self.lacks_policy_control(verdict.as_ref())
             && !kind.is_some_and(Kind::hides_missing_accounts);
-        // The entry may have been replicated while a delayed rejection was on its way.
-        let was_missing = seems_missing && login.attempts.lock().has_seen_policy_control(Some(&server));
-        if was_missing || *lacks_account.as_ref().unwrap_or(&seems_missing) {
+        // A replica that was empty may have received the entry while it delayed this rejection. At any other server, the
+        // search decides, or an incorrect password would be tried every few seconds until the account is locked.
+        let is_from_before_refill =
+            was_missing && seems_missing && login.attempts.lock().has_seen_policy_control(Some(&server));
+        if is_from_before_refill || *lacks_account.as_ref().unwrap_or(&seems_missing) {
             let refusal = refusal.of_missing_account();
             self.refused(login, &server, refusal, None);
             return Err(ReadError::CredentialsRefused(refusal));
