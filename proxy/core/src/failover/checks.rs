@@ -146,7 +146,7 @@ impl Checks {
         Some((data, Diagnosis { is_loss: true, ..found.into_iter().next()? }))
     }
 
-    /// Returns true if the last two checks have each waited in vain for a base entry.
+    /// Returns true if the last two checks have each timed out while reading a base entry.
     pub(super) fn has_stalled(&self) -> bool {
         let has_waited = |it: &Check| it.seen.bases().iter().any(|(_, it)| matches!(it, BaseAnswer::Unanswered(_)));
         has_waited(&self.latest) && self.previous.as_ref().is_some_and(has_waited)

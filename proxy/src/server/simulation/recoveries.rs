@@ -1,8 +1,8 @@
-//! Stories in which a server must be used again as soon as it works.
+//! Stories about the moment at which a server works again.
 
 use super::cast::Application::*;
 use super::habits::Traffic::*;
-use super::regressions::play;
+use super::report::play;
 use super::site::Condition::*;
 use super::site::Data::*;
 use super::site::Event::*;

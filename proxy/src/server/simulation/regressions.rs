@@ -2,19 +2,13 @@
 
 use super::cast::Application::*;
 use super::habits::Traffic::*;
-use super::report::play_all;
+use super::report::play;
 use super::site::Condition::*;
 use super::site::Data::*;
 use super::site::Event::*;
 use super::site::Naming::*;
 use super::site::Site;
 use super::story::Story;
-
-pub(super) fn play(stories: impl IntoIterator<Item = Story>) {
-    play_all(
-        &stories.into_iter().zip(1..).map(|(story, number)| (format!("story {number}"), story)).collect::<Vec<_>>(),
-    );
-}
 
 /// Asserts that no application fares worse than in the direct twin, not even with an exception.
 #[track_caller]

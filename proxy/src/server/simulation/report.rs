@@ -15,6 +15,12 @@ pub fn variable(name: &str) -> Option<u64> {
     std::env::var(format!("BINDPROXY_SIMULATION_{name}")).ok().map(|text| text.parse().unwrap())
 }
 
+pub fn play(stories: impl IntoIterator<Item = Story>) {
+    play_all(
+        &stories.into_iter().zip(1..).map(|(story, number)| (format!("story {number}"), story)).collect::<Vec<_>>(),
+    );
+}
+
 /// Plays all labeled stories. Prints the first ones that violate a rule in their shortest form.
 pub fn play_all(stories: &[(String, Story)]) {
     let next = AtomicUsize::new(0);
