@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::failover::{self, AddressInput, AddressPlan, Preference, ServerInput};
+use bindproxy_core::failover::{self, AddressInput, AddressPlan, Observation, Preference, ServerInput};
 use bindproxy_core::store::ProvisionalFailures;
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
@@ -48,6 +48,10 @@ impl Planner {
     pub fn follow(self: &Arc<Self>, servers: Vec<PlannedServer>, policy: HealthCheck) {
         for server in &servers {
             server.target.state.planner.get_or_init(|| Arc::<Self>::downgrade(self));
+            // Removing a server must not close the port because another one failed a check some seconds ago.
+            for address in server.target.state.addresses.all().iter().filter(|_| !self.reachability.is_cut_off()) {
+                address.health.lock().observe(Observation::ServersChanged);
+            }
         }
         *self.scope.lock() = Scope { servers, policy, expires: ProcessTick(0) };
         self.replan();

@@ -144,9 +144,6 @@ impl ServiceAccount {
         // one at a time, they must wait for this one, or both could fail.
         let lease = lease.unwrap_or_else(|| Lease { _local: queue.acquire_if_free(), report: None });
         let sent_at = login.clock.now();
-        if queue.is_reserved_for_check(sent_at) && connection.address.plan().is_stalled {
-            return Err(ReadError::Busy);
-        }
         let _lease = self.send_login(connection, login, group, lease, deadline).await?;
         let now = login.clock.now();
         let taken = now.since(sent_at);
@@ -299,16 +296,27 @@ impl ServiceAccount {
         let bind = Bind::simple(LOGIN_MESSAGE_ID, name, password.expose());
         // OpenLDAP reports a lockout or an expiry only in this control.
         let bind = bind.with_password_policy().filter(|_| self.asks_for_policy).unwrap_or(bind);
-        let limit = self.left(deadline);
+        let (limit, address) = (self.left(deadline), connection.address.clone());
+        let must_yield = async {
+            let queue = &login.leases[group as usize];
+            while !(queue.is_reserved_for_check(login.clock.now()) && address.plan().is_stalled) {
+                tokio::time::sleep(REVIEW_INTERVAL).await;
+            }
+        };
         let mut awaited = Awaited { service_account: self, connection, sent: None };
         let exchange = async {
             let pending = awaited.connection.send_bind(&bind, PolicyControl::AsSent).await?;
-            let sent = SentLogin { login: login.clone(), group, lease, bind, pending };
+            let timed_out_checks = address.plan().timed_out_checks;
+            let sent = SentLogin { login: login.clone(), group, lease, bind, pending, timed_out_checks };
             let answer = awaited.sent.insert(sent).answer(awaited.connection).await;
             let sent = awaited.sent.take();
             Ok(sent.zip(Some(answer?)))
         };
-        let answered: Result<_, ExchangeError> = tokio::time::timeout(limit, exchange).await.unwrap_or(Ok(None));
+        let answered: Result<_, ExchangeError> = tokio::select! {
+            biased;
+            () = must_yield => return Err(ReadError::Busy),
+            answered = tokio::time::timeout(limit, exchange) => answered.unwrap_or(Ok(None)),
+        };
         let (sent, answer) = answered?.ok_or(ExchangeError::Timeout(limit))?;
         self.take_answer(awaited.connection, sent, answer, REFUSAL_DIAGNOSIS_TIMEOUT).await
     }
@@ -369,9 +377,10 @@ impl ServiceAccount {
         let is_from_before_refill =
             was_missing && seems_missing && login.attempts.lock().has_seen_policy_control(Some(&server));
         if is_from_before_refill || *lacks_account.as_ref().unwrap_or(&seems_missing) {
-            let refusal = refusal.of_missing_account();
-            self.refused(login, &server, refusal, None);
-            return Err(ReadError::CredentialsRefused(refusal));
+            // Once the search has found the account, the next rejection is real.
+            let is_refilled = matches!(lacks_account, Ok(false));
+            self.refused(login, &server, if is_refilled { refusal } else { refusal.of_missing_account() }, None);
+            return Err(ReadError::CredentialsRefused(refusal.of_missing_account()));
         }
         let report = match lease.report.take() {
             Some(report) => Some(report),

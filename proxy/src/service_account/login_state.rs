@@ -1,6 +1,6 @@
 //! What is known about one password of the service account.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bindproxy_core::account::{Directory, TIMESTAMP_ROUNDING};
 use parking_lot::Mutex;
@@ -21,6 +21,8 @@ pub(super) struct ServiceAccountLogin {
     pub(super) attempts: Mutex<Attempts>,
     /// The server of each login that is still awaited after its account read has given up.
     pub(super) unanswered: Mutex<Vec<ServerKey>>,
+    /// True once a reload has replaced this state, which was not working.
+    pub(super) is_retired: AtomicBool,
     /// This login state has its own clock, because it outlives the `ServiceAccount` that created it.
     pub(super) clock: Clock,
     /// The locks that let one login at a time proceed in this process, one for each [`Group`] of servers.
@@ -35,6 +37,7 @@ impl ServiceAccountLogin {
             account,
             attempts: Mutex::new(Attempts::new(moved_to)),
             unanswered: Mutex::default(),
+            is_retired: AtomicBool::new(false),
             clock: Clock::start(),
             leases: [LocalLease::new(), LocalLease::new()],
         }
@@ -48,6 +51,9 @@ impl ServiceAccountLogin {
 
     /// Returns true if the login may be sent without waiting for other service account logins to finish.
     pub(super) fn may_bypass_lease(&self, server: &ServerKey, group: Group) -> Result<bool, ReadError> {
+        if self.is_retired.load(Ordering::Relaxed) {
+            return Err(ReadError::Busy);
+        }
         match self.attempts.lock().permission(server, group, self.clock.now()) {
             LoginPermission::WithoutLease => Ok(true),
             LoginPermission::WithLease => Ok(false),

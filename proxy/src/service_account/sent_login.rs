@@ -7,7 +7,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bindproxy_core::failover::Reach;
 use bindproxy_core::store::Verdict;
 use futures_util::FutureExt as _;
 use tokio::sync::OwnedSemaphorePermit;
@@ -37,6 +36,8 @@ pub(super) struct SentLogin {
     pub(super) lease: Lease,
     pub(super) bind: Bind,
     pub(super) pending: PendingBind,
+    /// The value in the plan of its server when the login was sent.
+    pub(super) timed_out_checks: u32,
 }
 
 /// Continues a login in a task of its own if it is dropped before the answer has arrived.
@@ -61,9 +62,9 @@ impl SentLogin {
                 break answer.ok();
             }
             let (plan, waited) = (connection.address.plan(), service_account.clock.now().since(began));
-            // A server that only delays its rejections still answers the health checks.
-            if plan.reach != Reach::Answering
-                || plan.is_stalled
+            // A server that only delays its rejections still answers the health checks. Earlier timeouts prove nothing,
+            // because the server may be back, and would count each login that is given up too soon.
+            if plan.timed_out_checks != self.timed_out_checks
                 || waited >= MAX_TIMEOUTS * service_account.request_timeout
             {
                 break None;

@@ -61,6 +61,17 @@ impl<'a> ServerChange<'a> {
         Some(ServiceAccount { is_move_open: is_move_open.into(), ..service_account }.shared())
     }
 
+    /// Stops the logins of the previous service account if `next` replaces its rejected password. Binds that began
+    /// before the reload would otherwise go on trying it, in addition to the attempts at the new servers.
+    pub fn retire_previous(&self, next: &ServiceAccount) {
+        if let Some(previous) = self.previous.and_then(|it| it.login.as_ref())
+            && next.id() != Some(previous.id)
+            && previous.attempts.lock().is_rejected()
+        {
+            previous.is_retired.store(true, Ordering::Relaxed);
+        }
+    }
+
     /// Returns the service account login in use, unless the new configuration has another name or password for it.
     fn active_account(&self) -> Option<&'a Arc<ServiceAccountLogin>> {
         self.previous?.login.as_ref().filter(|account| self.has_credentials_of(account))

@@ -44,6 +44,8 @@ pub enum Observation<'a> {
     },
     /// An administrator has confirmed that the server should show no more than it does.
     NewBaseline,
+    /// The list of servers has changed. This server may have returned since its last check.
+    ServersChanged,
     /// The server has answered a client's bind.
     BindAnswered,
     /// A client's bind has got no answer within `limit`.
@@ -97,6 +99,7 @@ pub struct AddressHealth {
     pub(super) last_faultless_check: ProcessTick,
     /// Since when the address has been gone, failing, or rebuilding.
     pub(super) out_since: Option<ProcessTick>,
+    pub(super) timed_out_checks: u32,
     withdrawal: Withdrawal,
 }
 
@@ -114,6 +117,9 @@ impl AddressHealth {
             }
             Observation::Failed { failure, source, policy, now } => {
                 self.outage = Some(Outage::after(self.outage, failure, source, policy, now));
+                if source != Observer::Client {
+                    self.note_missed_check(failure == ReachFailure::Timeout);
+                }
             }
             Observation::Unanswered { since } => {
                 self.outage.iter_mut().for_each(|outage| outage.unanswered_since = outage.unanswered_since.min(since));
@@ -122,6 +128,7 @@ impl AddressHealth {
             Observation::PassedTest { now } => self.outage.iter_mut().for_each(|it| it.last_passed_test = Some(now)),
             Observation::Checked { view, began, policy } => self.record_check(view, began, policy),
             Observation::NewBaseline => self.checks.iter_mut().for_each(Checks::reset_baseline),
+            Observation::ServersChanged => self.outage.iter_mut().for_each(|it| it.is_confirmed = false),
             Observation::BindAnswered => logins.answered(),
             Observation::BindTimedOut { login, limit, policy, now } => logins.timed_out(login, limit, policy, now),
             Observation::AcceptedLate => logins.accepted_late(),
@@ -139,8 +146,16 @@ impl AddressHealth {
 
     /// Notes that the server has rejected a password without showing that it has the account. If the server turns out
     /// to be an empty replica, the password may have been correct.
-    pub fn note_provisional_failure(&mut self, failure: ProvisionalFailure) {
-        self.withdrawal.add(failure);
+    pub fn note_provisional_failure(&mut self, failure: ProvisionalFailure, sent_at: ProcessTick) {
+        self.withdrawal.add(failure, sent_at);
+    }
+
+    fn note_missed_check(&mut self, has_timed_out: bool) {
+        self.timed_out_checks = self.timed_out_checks.wrapping_add(u32::from(has_timed_out));
+        // The checks of a domain controller read no entries, so it makes no difference whether they get an answer.
+        if self.checks.as_ref().is_some_and(|it| !it.latest.answered.anonymous.is_empty()) {
+            self.withdrawal.missed_check();
+        }
     }
 
     fn record_check(&mut self, view: View, began: ProcessTick, policy: &HealthCheck) {
@@ -149,17 +164,23 @@ impl AddressHealth {
         if self.checks.as_ref().is_some_and(Checks::has_stalled) && !view.has_unanswered_base() {
             self.failed_logins.answered();
         }
+        let is_answered = view.shows_base() || !view.has_unanswered_base();
+        if !is_answered {
+            self.note_missed_check(view.has_timeout());
+        }
         let checks = Checks::after(self.checks.take(), view, began, policy.failure_threshold == 1);
         let view = &checks.latest.answered;
         // Entries have appeared, so the server was incomplete until now. A password that it rejected meanwhile may have
         // been correct, and the negative cache would keep rejecting it although the replica is now complete.
         if before.as_ref().is_some_and(|before| view.has_more_than(before)) {
-            self.withdrawal.withdraw_all();
+            self.withdrawal.filled(began);
         }
         // If entries have only just disappeared, the server still had them when it rejected the earlier passwords, so
         // those failures stay cached.
         let has_lost = before.is_some_and(|before| before.has_more_than(view));
-        self.withdrawal.checked(has_lost || !view.may_be_incomplete());
+        if is_answered {
+            self.withdrawal.checked(has_lost || !view.may_be_incomplete());
+        }
         self.checks = Some(checks);
     }
 
@@ -181,7 +202,10 @@ impl AddressHealth {
     /// Returns the failed binds to withdraw when a reload removes the server. It may have lost its entries since the last
     /// check, and no later check would show that.
     pub fn remove(&mut self, plan: &AddressPlan) -> Option<ProvisionalFailures> {
-        self.checks.is_some().then(|| self.withdrawal.take_unjudged(plan.lacks_entries()))
+        let checks = self.checks.as_ref()?;
+        // The plan shows a loss only after the second check.
+        let has_lost = checks.rebuild(&checks.latest.answered, false).is_some();
+        Some(self.withdrawal.take_unjudged(has_lost || plan.lacks_entries()))
     }
 
     /// Returns since when neither a check nor a client has had an answer. `last_heard` is that of the clients.

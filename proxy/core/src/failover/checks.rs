@@ -148,8 +148,7 @@ impl Checks {
 
     /// Returns true if the last two checks have each timed out while reading a base entry.
     pub(super) fn has_stalled(&self) -> bool {
-        let has_waited = |it: &Check| it.seen.bases().iter().any(|(_, it)| matches!(it, BaseAnswer::Unanswered(_)));
-        has_waited(&self.latest) && self.previous.as_ref().is_some_and(has_waited)
+        self.latest.seen.has_timeout() && self.previous.as_ref().is_some_and(|it| it.seen.has_timeout())
     }
 
     pub(super) fn has_had_account(&self) -> bool {

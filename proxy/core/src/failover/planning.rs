@@ -230,6 +230,7 @@ impl<'a> PlannedAddress<'a> {
             has_login_alternative: has_untried
                 || answering().any(|other| other.input.health.failed_logins.state() == Logins::Working),
             last_checked: checks.map(|it| it.at),
+            timed_out_checks: health.timed_out_checks,
             entries: checks.map(|it| it.latest.answered.clone()),
             shows_replication: checks.is_some_and(|it| it.shows_replication()),
             errs_at_binds,
@@ -313,7 +314,9 @@ impl ServerInput<'_> {
         let has_none_answering = usable().all(|it| it.reach != Reach::Answering);
         // An address that refuses connections keeps nobody waiting, so that alone is no reason to stop trying.
         let is_silent = has_none_answering && (listed.is_empty() || usable().any(|it| it.reach == Reach::Silent));
-        let is_worth_trying = !self.is_harmful() && ((is_up && !is_concealed) || !is_silent);
+        // A server can count as up although its usable addresses are down, for example just after a reload renames it.
+        let seems_up = is_up && (listed.is_empty() || usable().any(|it| !it.is_down));
+        let is_worth_trying = !self.is_harmful() && (seems_up || !is_silent);
         ServerPlan {
             tier,
             data,

@@ -92,6 +92,8 @@ pub struct AddressPlan {
     /// True if another address would serve a login that waits here.
     pub(super) has_login_alternative: bool,
     pub last_checked: Option<ProcessTick>,
+    /// Changes whenever a health check times out.
+    pub timed_out_checks: u32,
     /// The last answer to each request of the health check.
     pub entries: Option<Arc<View>>,
     /// True if the health checks should look for a `contextCSN` at all servers.

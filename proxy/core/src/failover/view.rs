@@ -188,6 +188,10 @@ impl View {
         self.bases().iter().any(|(_, it)| it.is_fault() && !matches!(it, BaseAnswer::Errs(_)))
     }
 
+    pub(super) fn has_timeout(&self) -> bool {
+        self.bases().iter().any(|(_, it)| matches!(it, BaseAnswer::Unanswered(_)))
+    }
+
     pub fn shows_base(&self) -> bool {
         self.bases().iter().any(|(_, answer)| answer.proves_entry())
     }

@@ -6,6 +6,7 @@
 //! her although a healthy server has taken over.
 
 use crate::store::{ProvisionalFailure, ProvisionalFailures};
+use crate::time::ProcessTick;
 
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
@@ -16,25 +17,48 @@ pub(super) struct Withdrawal {
     /// The failed binds that the next periodic sweep removes from the negative cache.
     due: Option<ProvisionalFailures>,
     was_replaced: bool,
+    /// True if a check has got no answer since the last one that did.
+    has_missed_check: bool,
+    /// The server may have lacked entries until this time. It may still be delaying the rejections of earlier binds.
+    doubtful_until: ProcessTick,
 }
 
 impl Withdrawal {
-    pub(super) fn add(&mut self, failure: ProvisionalFailure) {
-        self.since_last_check.add(failure);
+    pub(super) fn add(&mut self, failure: ProvisionalFailure, sent_at: ProcessTick) {
+        match sent_at < self.doubtful_until {
+            true => self.due.get_or_insert_default().add(failure),
+            false => self.since_last_check.add(failure),
+        }
     }
 
-    /// Notes a check. `confirms_earlier` is true if the server had its accounts at the check before, so that the
-    /// failures up to then were real.
+    pub(super) fn missed_check(&mut self) {
+        self.has_missed_check = true;
+    }
+
+    /// Notes an answered check. `confirms_earlier` is true if the server had its accounts at the check before, so that
+    /// the failures up to then were real.
     pub(super) fn checked(&mut self, confirms_earlier: bool) {
         if confirms_earlier {
             self.earlier = ProvisionalFailures::default();
         }
-        self.earlier.append(std::mem::take(&mut self.since_last_check));
+        let latest = std::mem::take(&mut self.since_last_check);
+        // A replica that is busy with its initial replication may answer no check until it is complete.
+        if std::mem::take(&mut self.has_missed_check) && !latest.is_empty() {
+            self.due.get_or_insert_default().append(latest);
+        } else {
+            self.earlier.append(latest);
+        }
+    }
+
+    /// Notes that a check has found entries that the server lacked before.
+    pub(super) fn filled(&mut self, began: ProcessTick) {
+        self.doubtful_until = began;
+        self.withdraw_all();
     }
 
     /// Schedules all tracked failed binds for removal from the negative cache. An empty list is reported too, because
     /// the caller then flushes the search cache, which may hold the empty answers of this server.
-    pub(super) fn withdraw_all(&mut self) {
+    fn withdraw_all(&mut self) {
         self.earlier.append(std::mem::take(&mut self.since_last_check));
         self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));
     }

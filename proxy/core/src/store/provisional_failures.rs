@@ -75,6 +75,12 @@ impl ProvisionalFailure {
     }
 }
 
+impl From<ProvisionalFailure> for ProvisionalFailures {
+    fn from(failure: ProvisionalFailure) -> Self {
+        Self(vec![failure])
+    }
+}
+
 impl ProvisionalFailures {
     pub fn add(&mut self, failure: ProvisionalFailure) {
         if self.0.len() < MAX_FAILURES {

@@ -100,8 +100,8 @@ impl Address {
         self.plan.load()
     }
 
-    pub fn note_provisional_failure(&self, failure: ProvisionalFailure) {
-        self.health.lock().note_provisional_failure(failure);
+    pub fn note_provisional_failure(&self, failure: ProvisionalFailure, sent_at: ProcessTick) {
+        self.health.lock().note_provisional_failure(failure, sent_at);
     }
 
     /// Returns the failed binds to withdraw when a reload removes the server.

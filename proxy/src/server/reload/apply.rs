@@ -31,6 +31,7 @@ impl Reloader {
         if let Some(service_account) = &next.targets.service_account {
             service_account.follow_servers(next.targets.with_unlisted(), next.targets.preferred());
             self.trial.pass_rejections_to(service_account, &change);
+            change.retire_previous(service_account);
         }
         coordinate_service_account(&next, &self.shared);
         let policy = settings::policy(loaded, &self.random_key);

@@ -106,7 +106,7 @@ impl Case<'_> {
         let is_complete = |second: &u64| timeline.at(seconds(*second)).servers[server].data == Data::Complete;
         let Some(lost) = (0..=at.as_secs()).rfind(is_complete).map(seconds) else { return false };
         let (before, now) = (lost.saturating_sub(seconds(18)), timeline.at(at));
-        let detection = at.saturating_sub(seconds(18 + 2 * now.rejection_seconds));
+        let detection = at.saturating_sub(seconds(18 + now.rejection_seconds + now.seconds_for_all_rejections()));
         let is_unchanged = |site: &Site, number: usize| {
             site.servers[number].is_in_use()
                 && site.servers[number].is_closed == now.servers[number].is_closed
@@ -200,11 +200,21 @@ impl Site {
         self.has(|it| self.can_see_working(it) && shows_more(it))
     }
 
-    /// Returns true if no server in use has a better priority. The addresses of one hostname share theirs.
+    /// Returns true if the checks cannot tell an incomplete server from a complete one that lacks a `contextCSN`.
+    pub fn hides_half_filled_servers(&self) -> bool {
+        !self.has_correct_password() && !self.has(|it| it.is_in_use() && it.data == Data::Empty)
+    }
+
+    /// Returns true if each server with a better priority is gone. The addresses of one hostname share theirs.
     pub fn is_preferred(&self, server: usize) -> bool {
-        let first = self.in_use().next().unwrap();
+        let first = self.servers.iter().position(|it| !it.is_gone()).unwrap_or(server);
         let shares_name = |number: usize| self.servers[number].naming == Naming::SharedName;
-        !self.has_priorities || server == first || (shares_name(server) && shares_name(first))
+        !self.has_priorities || server <= first || (shares_name(server) && shares_name(first))
+    }
+
+    /// Returns how long it takes until a server has rejected the service account at each member.
+    pub fn seconds_for_all_rejections(&self) -> u64 {
+        self.rejection_seconds * self.members as u64
     }
 
     pub fn can_see_working(&self, server: &Server) -> bool {

@@ -37,6 +37,8 @@ pub enum Logged {
     },
     ServiceAccountFailed {
         password: u32,
+        /// The seconds for which the server has left the bind waiting.
+        waited: u64,
     },
 }
 
@@ -171,7 +173,7 @@ impl Directory {
             if let Some((name, password)) = request.credentials {
                 // The server has counted the failure by now, even if the client does not wait for the answer.
                 let delay = Duration::from_secs(self.site().rejection_seconds);
-                self.note_bind(number, name, password, result);
+                self.note_bind(number, name, password, result, arrived.elapsed().as_secs());
                 if password == OLD
                     && result == code::INVALID_CREDENTIALS
                     && self.servers[number].replica.borrow().has(name)
@@ -188,7 +190,7 @@ impl Directory {
         }
     }
 
-    fn note_bind(&self, server: usize, name: &str, password: &str, result: u32) {
+    fn note_bind(&self, server: usize, name: &str, password: &str, result: u32, waited: u64) {
         let mut replica = self.servers[server].replica.borrow_mut();
         let (has_account, is_rejected) = (replica.has(name), result == code::INVALID_CREDENTIALS);
         let log = |line| self.log.borrow_mut().push((server, line));
@@ -199,7 +201,7 @@ impl Directory {
             let password = password.parse().unwrap();
             match result {
                 code::SUCCESS => log(Logged::ServiceAccountAccepted { password }),
-                code::INVALID_CREDENTIALS if has_account => log(Logged::ServiceAccountFailed { password }),
+                code::INVALID_CREDENTIALS if has_account => log(Logged::ServiceAccountFailed { password, waited }),
                 _ => {}
             }
         } else if is_rejected {

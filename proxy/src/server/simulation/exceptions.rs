@@ -5,12 +5,11 @@ use super::cast::Application::{NeverReconnects, Partner};
 use super::client::Response::{Error, Refused, TimedOut};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
-    BindAtEmptyServer, ClientStayedTooLong, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer,
-    OldPasswordFailedAgain, SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently,
-    UnansweredRequestImprovedHealth,
+    BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
+    SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently, UnansweredRequestImprovedHealth,
 };
-use super::site::Condition::{Busy, Silent, Stalled, Up};
-use super::site::{Data, Event, Site};
+use super::site::Condition::{Silent, Stalled, Up};
+use super::site::{Data, Event, Server, Site};
 use super::twin::Harm::{CorrectPasswordRejected, MoreFailures, NotServed, Violates};
 use crate::codec::code::BUSY;
 
@@ -22,7 +21,6 @@ const LAST_RESORT: u64 = 45;
 const DETECTION: u64 = 18;
 /// The proxy waits 25 seconds from the start of the last answered health check, so at least this long.
 const PAUSE: u64 = 17;
-const EJECTION: u64 = 60;
 const REQUEST_TIMEOUT: u64 = 10;
 const EVER: u64 = 86_400;
 
@@ -63,11 +61,12 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let limit = if it.ever(0, Site::has_unlike_servers) { LAST_RESORT } else { FAILOVER };
             let has_changed = it.has_standby() && it.has_event(limit, |event| event != Event::Rename);
-            // The checks wait for the rejection of the service account as long as a client does.
-            let is_unnoticed = it.at_wrong_answer(DETECTION + it.site().rejection_seconds, |site, server| {
-                let own = site.servers[server];
-                own.data == Data::Complete || own.condition != Up || !own.is_in_use()
-            });
+            // The checks wait for the rejection of the service account as long as a client does, one member at a time.
+            let is_unnoticed =
+                it.at_wrong_answer(DETECTION + it.site().seconds_for_all_rejections(), |site, server| {
+                    let own = site.servers[server];
+                    own.data == Data::Complete || own.condition != Up || !own.is_in_use()
+                });
             (it.is(NotServed) && has_changed) || (is_unnoticed && !it.is_cached() && !it.is_at_closed_server())
         },
     },
@@ -122,18 +121,6 @@ pub const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "a server that has rejected correct passwords stays degraded for 60 seconds",
-        page: "design/upstreams.md#logins-that-fail-on-one-server",
-        applies: |it| {
-            let site = it.timeline.at(it.difference.from);
-            let was_incomplete = |server: usize| it.ever(EJECTION, |site| site.servers[server].data != Data::Complete);
-            let mut working = site.in_use().filter(|server| site.servers[*server].works());
-            let stays = it.is(Violates(ClientStayedTooLong)) || it.is(Violates(LoginFailedBesideHealthyServer));
-            let is_lost = (it.is(NotServed) && it.got(Error(BUSY))) || stays;
-            is_lost && site.has(|it| it.is_in_use() && it.condition == Busy) && working.all(was_incomplete)
-        },
-    },
-    Exception {
         name: "concurrent logins of the service account fail together",
         page: "design/binds.md#logins-of-the-proxys-service-account",
         applies: |it| {
@@ -169,8 +156,10 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let has_none = |site: &Site| !site.has(|it| site.can_see_working(it));
             let is_wrong = it.at_wrong_answer(DETECTION, |site, _| has_none(site)) && !it.is_cached();
-            (is_wrong && it.lasts(PAUSE, FAILOVER, has_none))
-                || (is_at_empty_server(it) && it.lasts(PAUSE, DETECTION, has_none))
+            let lacks_csn = |site: &Site| !site.has(|it| it.works() && it.has_context_csn);
+            let has_no_better = it.lasts(PAUSE, DETECTION, has_none)
+                || (it.lasts(PAUSE, DETECTION, lacks_csn) && it.ever(0, Site::hides_half_filled_servers));
+            (is_wrong && it.lasts(PAUSE, FAILOVER, has_none)) || (is_at_empty_server(it) && has_no_better)
         },
     },
     Exception {
@@ -179,10 +168,15 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let is_used = |site: &Site, server: usize| {
                 let own = site.servers[server];
-                let denies = own.data == Data::Empty || (own.data == Data::Partial && own.is_closed);
+                let is_unseen = own.is_closed || own.condition != Up;
+                let denies = own.data == Data::Empty || (own.data == Data::Partial && is_unseen);
                 denies && site.is_preferred(server) && !site.has_correct_password()
             };
-            let has_one = |site: &Site| site.in_use().any(|server| is_used(site, server));
+            // A reload that would leave no working server waits, so a removed one may still be in use.
+            let has_one = |site: &Site| {
+                let is_active = |server: &usize| site.servers[*server].is_in_use() || !site.has(Server::works);
+                (0..site.servers.len()).filter(is_active).any(|server| is_used(site, server))
+            };
             let is_violation = matches!(it.difference.harm, Violates(_)) && is_about_entries(it);
             it.at_wrong_answer(DETECTION, is_used) || (is_violation && it.ever(DETECTION, has_one))
         },

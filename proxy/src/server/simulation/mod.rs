@@ -5,8 +5,8 @@
 //! absolute guarantees, and [`twin`] compares what the applications in [`cast`] have seen in the two runs. Each
 //! difference needs one of the [`exceptions`].
 //!
-//! [`sequences`] enumerates short stories, [`seeds`] draws long ones, and [`regressions`] and [`recoveries`] have those
-//! worth keeping. [`timers`], [`slow_binds`], and [`probes`] test the exact time limits.
+//! [`sequences`] enumerates short stories, [`seeds`] draws long ones, and [`regressions`], [`recoveries`], and
+//! [`overlaps`] have those worth keeping. [`timers`], [`slow_binds`], and [`probes`] test the exact time limits.
 
 mod case;
 mod cast;
@@ -16,6 +16,7 @@ mod exceptions;
 mod habits;
 mod member;
 mod oracle;
+mod overlaps;
 mod probes;
 mod recoveries;
 mod regressions;

@@ -108,7 +108,7 @@ pub struct Oracle {
     active_password: u32,
     /// Each empty server, with a complete one that the proxy has had time to compare it with.
     known_empty: BTreeSet<(usize, usize)>,
-    /// When and where each password of the service account has failed.
+    /// When each failed login with a password of the service account was sent, and to which server.
     rejections: BTreeMap<u32, Vec<(u64, usize)>>,
     /// The servers that have accepted each password of the service account.
     acceptances: BTreeMap<u32, BTreeSet<usize>>,
@@ -123,6 +123,7 @@ pub struct Oracle {
     last_fault: Option<u64>,
     /// True if users log in more than once, so that a server which rejects them becomes suspect.
     has_known_good_passwords: bool,
+    may_suspect_outage: bool,
     /// The password in the directory at the start.
     first_password: u32,
     last_password_change: Option<u64>,
@@ -143,6 +144,7 @@ impl Oracle {
     pub fn new(site: Site, has_known_good_passwords: bool) -> Self {
         Self {
             has_known_good_passwords,
+            may_suspect_outage: false,
             last_fault: None,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
@@ -181,6 +183,7 @@ impl Oracle {
         // that a suspect server rejects is forwarded a second time.
         if self.has_known_good_passwords && matches!(event, Event::Holds(_, Data::Empty | Data::Partial)) {
             self.old_password_allowance += 2;
+            self.may_suspect_outage = true;
         }
         if event == Event::ChangePassword {
             self.last_password_change = Some(self.now);
@@ -188,12 +191,12 @@ impl Oracle {
         if let Event::Remove(_) = event {
             self.old_password_allowance += 1;
         }
-        // A restart loses the rejections that the server was delaying, so no client could have learned of them.
-        if let Event::Becomes(restarted, Condition::Refusing) | Event::Holds(restarted, Data::Empty | Data::Partial) =
-            event
+        // The rejections that a server is delaying when it restarts or hangs reach no client, with or without the proxy.
+        if let Event::Becomes(failed, Condition::Refusing | Condition::Silent | Condition::Stalled)
+        | Event::Holds(failed, Data::Empty | Data::Partial) = event
         {
             let is_lost =
-                |(at, server): &(u64, usize)| *server == restarted && at + self.site.rejection_seconds > self.now;
+                |(at, server): &(u64, usize)| *server == failed && at + self.site.rejection_seconds > self.now;
             self.rejections.values_mut().for_each(|it| it.retain(|rejection| !is_lost(rejection)));
             self.rejections.retain(|_, it| !it.is_empty());
         }
@@ -259,7 +262,9 @@ impl Oracle {
             count(&mut it.reachable, is_reachable, step);
             count(&mut it.unreachable, !is_reachable, step);
             count(&mut it.in_use, run.members.iter().all(|member| member.address(number).is_some()), step);
-            count(&mut it.absent, !is_reachable || it.in_use == 0, step);
+            // A silent server that returns to use may only have paused, so the wait for it starts again.
+            let has_returned = server.is_listed && it.unlisted > 0;
+            count(&mut it.absent, (!is_reachable || it.in_use == 0) && !has_returned, step);
             count(&mut it.configured, server.is_configured, step);
             count(&mut it.removed, !server.is_configured && is_applied, step);
             let is_unlisted = !server.is_listed || (it.in_use == 0 && it.unlisted > 0);
@@ -321,12 +326,18 @@ impl Oracle {
     pub fn check_log(&mut self, server: usize, line: Logged) -> Result<(), Violation> {
         match line {
             Logged::Login { .. } => return self.check_bind(server),
-            Logged::OldPasswordFailed { name, is_slow } => return self.check_old_password(name, is_slow),
+            Logged::OldPasswordFailed { name, is_slow } => {
+                // Each member withdraws its own failures when it removes the server, and they reload one by one.
+                let is_being_removed = !self.site.servers[server].is_configured && self.site.members > 1;
+                self.old_password_allowance +=
+                    usize::from(is_being_removed && self.now <= self.last_event + RELOAD_SECONDS);
+                return self.check_old_password(name, is_slow);
+            }
             Logged::ServiceAccountAccepted { password } => {
                 _ = self.acceptances.entry(password).or_default().insert(server)
             }
-            Logged::ServiceAccountFailed { password } => {
-                self.rejections.entry(password).or_default().push((self.now, server));
+            Logged::ServiceAccountFailed { password, waited } => {
+                self.rejections.entry(password).or_default().push((self.now - waited, server));
                 let (rejections, allowed) = (&self.rejections[&password], self.allowed_failures(password));
                 let in_flight_until = self.last_password_change.map(|at| at + 2 + self.site.rejection_seconds.min(2));
                 let later = rejections[1..].iter().filter(|(at, _)| in_flight_until.is_none_or(|until| *at > until));
@@ -363,6 +374,8 @@ impl Oracle {
         let attempts = attempts + if self.site.rejection_seconds > 10 { 2 } else { 0 };
         let rejections = &self.rejections[&password];
         let mut allowed = attempts + usize::from(self.may_be_behind(password));
+        // The end of a suspected outage also clears this failure, for the members that have not seen it yet.
+        allowed += usize::from(self.may_suspect_outage && self.site.members > 1);
         let mut last_move = 0;
         for (moved, kept) in self.removals.iter().filter(|(moved, _)| rejections[0].0 <= moved + RELOAD_SECONDS) {
             if !rejections

@@ -111,8 +111,8 @@ pub fn differences<'a>(proxied: &'a Record, direct: &Record, timeline: &Timeline
         let to = from + seconds(30);
         let later = proxied.connections[index..].iter().take_while(|(at, _)| *at < to);
         let is_outage = || {
-            timeline
-                .always(from.saturating_sub(seconds(30)), to, |it| it.servers[server].condition == Condition::Silent)
+            let is_silent = |it: &Server| it.condition == Condition::Silent && it.is_in_use();
+            timeline.always(from.saturating_sub(seconds(30)), to, |it| is_silent(&it.servers[server]))
         };
         let limit = || {
             let has_context_csn = site.has(|it| it.has_context_csn);

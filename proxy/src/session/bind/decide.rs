@@ -300,7 +300,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// Reports a rejection that may be the server's fault and not the client's: the server did not show that it has the
     /// account, as an empty replica would not, or it rejected a password that was correct before.
     fn report_suspicious_refusal(&mut self) {
-        let Some((Answer { refused_at: Some((target, address)), .. }, _)) = &self.answer else { return };
+        let Some((Answer { refused_at: Some((target, address)), .. }, sent_at)) = &self.answer else { return };
         if let Some(failure) = self.provisional.take() {
             // A server that has shown the entry and has accepted the service account belongs to this directory, and has
             // counted the failure. If each member dropped the cached failure when it removes the server, an old
@@ -316,8 +316,15 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             if !has_counted {
                 target.state.probation.note_failure(&failure);
             }
-            if !failure.shows_entry() {
-                address.note_provisional_failure(failure);
+            let worker = &self.exchange.session.worker;
+            if failure.shows_entry() {
+                // The server is not empty.
+            } else if worker.with_settings(|settings| settings.targets.has_removed(target)) {
+                // A reload has overtaken this bind, so no check will show whether the server had the account.
+                let gate = &worker.shared.gate;
+                gate.publish(gate.cache().withdraw_failures(&target.name, failure.into(), gate.time().now()));
+            } else {
+                address.note_provisional_failure(failure, *sent_at);
             }
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);
