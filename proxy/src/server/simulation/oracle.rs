@@ -124,6 +124,8 @@ pub struct Oracle {
     /// True if users log in more than once, so that a server which rejects them becomes suspect.
     has_known_good_passwords: bool,
     may_suspect_outage: bool,
+    /// The most seconds that a rejection of the service account has taken.
+    slowest_rejection: u64,
     /// The password in the directory at the start.
     first_password: u32,
     last_password_change: Option<u64>,
@@ -145,6 +147,7 @@ impl Oracle {
         Self {
             has_known_good_passwords,
             may_suspect_outage: false,
+            slowest_rejection: 0,
             last_fault: None,
             now: 0,
             histories: vec![History::default(); site.servers.len()],
@@ -338,6 +341,7 @@ impl Oracle {
             }
             Logged::ServiceAccountFailed { password, waited } => {
                 self.rejections.entry(password).or_default().push((self.now - waited, server));
+                self.slowest_rejection = self.slowest_rejection.max(waited + self.site.rejection_seconds);
                 let (rejections, allowed) = (&self.rejections[&password], self.allowed_failures(password));
                 let in_flight_until = self.last_password_change.map(|at| at + 2 + self.site.rejection_seconds.min(2));
                 let later = rejections[1..].iter().filter(|(at, _)| in_flight_until.is_none_or(|until| *at > until));
@@ -371,7 +375,7 @@ impl Oracle {
         let is_overtaken = self.has_edit && password >= self.first_password;
         let attempts = if is_overtaken { 2 * self.site.members + usize::from(self.has_trial) } else { 2 };
         // Logins at other servers and members wait for a slow rejection only for the request timeout.
-        let attempts = attempts + if self.site.rejection_seconds > 10 { 2 } else { 0 };
+        let attempts = attempts + if self.slowest_rejection > 10 { 2 } else { 0 };
         let rejections = &self.rejections[&password];
         let mut allowed = attempts + usize::from(self.may_be_behind(password));
         // The end of a suspected outage also clears this failure, for the members that have not seen it yet.
