@@ -57,7 +57,11 @@ impl Checked<'_> {
         others: &[&Self],
         all: &[Option<Self>],
     ) -> (Option<(Data, Diagnosis)>, Option<Diagnosis>) {
-        let lack = self.rebuild(&check.answered, all).or_else(|| self.lack(&check.answered, others, all));
+        let lack = match (self.rebuild(&check.answered, all), self.lack(&check.answered, others, all)) {
+            // Tighter access rules would not explain that it also lacks the service account.
+            (Some((Data::Emptied, found)), Some((Data::LacksAccount, _))) => Some((Data::Rebuilding, found)),
+            (rebuild, lack) => rebuild.or(lack),
+        };
         (lack, check.seen.fault(&check.answered, &latest_of(others), check.seen.has_configured_bases))
     }
 

@@ -10,6 +10,7 @@ use super::oracle::Violation::{
 };
 use super::site::Condition::{Silent, Stalled, Up};
 use super::site::{Data, Event, Server, Site};
+use super::timeline::seconds;
 use super::twin::Harm::{CorrectPasswordRejected, MoreFailures, NotServed, Violates};
 use crate::codec::code::BUSY;
 
@@ -102,6 +103,17 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let backlog = it.site().accepts_per_second.map_or(0, |rate| BACKLOG as u64 / u64::from(rate));
             it.got(Refused) && it.ever(1 + backlog, |site| !site.has(|it| !it.is_gone()))
+        },
+    },
+    Exception {
+        name: "after a pause, the server first accepts the waiting health checks",
+        page: LIMITATIONS,
+        applies: |it| {
+            let (end, site) = (it.difference.to, it.site());
+            let is_paused = |site: &Site| site.has(|it| it.is_in_use() && it.condition == Silent);
+            let has_just_returned = it.timeline.ever(end.saturating_sub(seconds(site.members as u64)), end, is_paused)
+                && !is_paused(it.timeline.at(end));
+            it.is(NotServed) && it.got(TimedOut) && site.accepts_per_second.is_some() && has_just_returned
         },
     },
     Exception {

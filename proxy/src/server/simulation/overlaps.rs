@@ -80,3 +80,10 @@ fn a_login_at_a_stalled_server_does_not_keep_the_checks_from_seeing_that_another
     let steps = [(Becomes(0, Stalled), 22), (Holds(1, Empty), 43), (Holds(1, Complete), 43)];
     play([Story { traffic: SearchesFirst, applications: Vec::new(), has_new_phones: true, ..story(0, site, &steps) }]);
 }
+
+#[test]
+fn a_server_that_stays_empty_after_a_shared_loss_does_not_replace_a_failing_one_at_once() {
+    let site = with_service_account(Site { shows_users: true, ..Site::of(&[Discovered; 2]) });
+    let steps = [(Holds(0, Empty), 4), (Holds(1, Empty), 43), (Holds(1, Complete), 21), (Becomes(1, Busy), 13)];
+    play([story(0, site.after(CloseToAnonymous(1)), &steps)]);
+}
