@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use bindproxy_core::failover::{self, AddressInput, AddressPlan, Observation, Preference, ServerInput};
-use bindproxy_core::store::ProvisionalFailures;
+use bindproxy_core::failover::{self, AddressInput, AddressPlan, DueFailures, Observation, Preference, ServerInput};
 use bindproxy_core::time::ProcessTick;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -72,7 +71,7 @@ impl Planner {
 
     /// Ends the states of logins that have expired. Returns the failures to withdraw from the negative cache, by the
     /// name of their server. `is_suspect` says whether a server rejects the known-good passwords of many names.
-    pub fn sweep(&self, is_suspect: impl Fn(&Arc<str>) -> bool) -> Vec<(Arc<str>, ProvisionalFailures)> {
+    pub fn sweep(&self, is_suspect: impl Fn(&Arc<str>) -> bool) -> Vec<(Arc<str>, DueFailures)> {
         let targets: Vec<_> = self.scope.lock().servers.iter().map(|it| it.target.clone()).collect();
         let is_any_working = targets.iter().any(|target| target.plan().is_candidate && target.plan().is_working());
         let mut withdrawn = Vec::new();

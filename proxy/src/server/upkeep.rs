@@ -64,9 +64,12 @@ async fn withdraw_failures(shared: Arc<Shared>) {
         let suspects = gate.cache().withdraw_suspects(gate.time().now());
         shared.metrics.cache().removed(Removal::UpstreamSuspect, suspects.failures as u64);
         gate.publish(suspects.effects);
-        for (server, failures) in shared.dialer.planner.sweep(|server| gate.cache().suspects(server)) {
-            gate.publish(gate.cache().withdraw_failures(&server, failures, gate.time().now()));
-            shared.searches.flush_all();
+        for (server, due) in shared.dialer.planner.sweep(|server| gate.cache().suspects(server)) {
+            gate.publish(gate.cache().withdraw_failures(due.failures, gate.time().now()));
+            if due.was_incomplete {
+                gate.publish(gate.cache().trust_again(&server));
+                shared.searches.flush_all();
+            }
         }
     }
 }

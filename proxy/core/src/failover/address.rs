@@ -9,7 +9,7 @@ use super::failed_logins::{FailedLogins, LoginHash};
 use super::plans::AddressPlan;
 use super::reach::{Observer, Outage, ReachFailure};
 use super::view::View;
-use super::withdrawal::Withdrawal;
+use super::withdrawal::{DueFailures, Withdrawal};
 use crate::store::{ProvisionalFailure, ProvisionalFailures};
 use crate::time::ProcessTick;
 
@@ -117,8 +117,9 @@ impl AddressHealth {
             }
             Observation::Failed { failure, source, policy, now } => {
                 self.outage = Some(Outage::after(self.outage, failure, source, policy, now));
-                if source != Observer::Client {
-                    self.note_missed_check(failure == ReachFailure::Timeout);
+                if source != Observer::Client && failure == ReachFailure::Timeout {
+                    self.timed_out_checks = self.timed_out_checks.wrapping_add(1);
+                    self.note_missed_check();
                 }
             }
             Observation::Unanswered { since } => {
@@ -150,8 +151,7 @@ impl AddressHealth {
         self.withdrawal.add(failure, sent_at);
     }
 
-    fn note_missed_check(&mut self, has_timed_out: bool) {
-        self.timed_out_checks = self.timed_out_checks.wrapping_add(u32::from(has_timed_out));
+    fn note_missed_check(&mut self) {
         // The checks of a domain controller read no entries, so it makes no difference whether they get an answer.
         if self.checks.as_ref().is_some_and(|it| !it.latest.answered.anonymous.is_empty()) {
             self.withdrawal.missed_check();
@@ -164,9 +164,10 @@ impl AddressHealth {
         if self.checks.as_ref().is_some_and(Checks::has_stalled) && !view.has_unanswered_base() {
             self.failed_logins.answered();
         }
-        let is_answered = view.shows_base() || !view.has_unanswered_base();
+        let is_answered = !view.has_unanswered_base() || view.bases().iter().any(|(_, it)| !it.is_fault());
+        self.timed_out_checks = self.timed_out_checks.wrapping_add(u32::from(view.has_timeout()));
         if !is_answered {
-            self.note_missed_check(view.has_timeout());
+            self.note_missed_check();
         }
         let checks = Checks::after(self.checks.take(), view, began, policy.failure_threshold == 1);
         let view = &checks.latest.answered;
@@ -192,7 +193,7 @@ impl AddressHealth {
         is_suspect: bool,
         is_any_healthy: bool,
         now: ProcessTick,
-    ) -> Option<ProvisionalFailures> {
+    ) -> Option<DueFailures> {
         self.failed_logins.sweep(is_suspect, is_any_healthy, now);
         // While the server still gets the binds, it would reject a withdrawn password again, and each repeated failure
         // is cached for longer.

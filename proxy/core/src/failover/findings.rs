@@ -58,8 +58,8 @@ impl Checked<'_> {
         all: &[Option<Self>],
     ) -> (Option<(Data, Diagnosis)>, Option<Diagnosis>) {
         let lack = match (self.rebuild(&check.answered, all), self.lack(&check.answered, others, all)) {
-            // Tighter access rules would not explain that it also lacks the service account.
-            (Some((Data::Emptied, found)), Some((Data::LacksAccount, _))) => Some((Data::Rebuilding, found)),
+            // Beside a failing server, it must not get clients sooner because it has also lost its base entry.
+            (Some((Data::Emptied, _)), lack @ Some((Data::LacksAccount, _))) => lack,
             (rebuild, lack) => rebuild.or(lack),
         };
         (lack, check.seen.fault(&check.answered, &latest_of(others), check.seen.has_configured_bases))

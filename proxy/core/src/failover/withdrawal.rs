@@ -8,14 +8,22 @@
 use crate::store::{ProvisionalFailure, ProvisionalFailures};
 use crate::time::ProcessTick;
 
+/// The failed binds that the next periodic sweep removes from the negative cache.
+#[derive(Debug, Default)]
+pub struct DueFailures {
+    pub failures: ProvisionalFailures,
+    /// True if a check has shown that the server lacked entries. Only that explains its rejections of known-good
+    /// passwords, which would otherwise point to an outage of its password backend.
+    pub was_incomplete: bool,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Withdrawal {
     since_last_check: ProvisionalFailures,
     /// The failed binds from before the last health check. They are tracked until a check shows that the server had its
     /// accounts then.
     earlier: ProvisionalFailures,
-    /// The failed binds that the next periodic sweep removes from the negative cache.
-    due: Option<ProvisionalFailures>,
+    due: Option<DueFailures>,
     was_replaced: bool,
     /// True if a check has got no answer since the last one that did.
     has_missed_check: bool,
@@ -26,7 +34,7 @@ pub(super) struct Withdrawal {
 impl Withdrawal {
     pub(super) fn add(&mut self, failure: ProvisionalFailure, sent_at: ProcessTick) {
         match sent_at < self.doubtful_until {
-            true => self.due.get_or_insert_default().add(failure),
+            true => self.due.get_or_insert_default().failures.add(failure),
             false => self.since_last_check.add(failure),
         }
     }
@@ -41,13 +49,14 @@ impl Withdrawal {
         if confirms_earlier {
             self.earlier = ProvisionalFailures::default();
         }
-        let latest = std::mem::take(&mut self.since_last_check);
         // A replica that is busy with its initial replication may answer no check until it is complete.
-        if std::mem::take(&mut self.has_missed_check) && !latest.is_empty() {
-            self.due.get_or_insert_default().append(latest);
-        } else {
-            self.earlier.append(latest);
+        if std::mem::take(&mut self.has_missed_check)
+            && let first = self.since_last_check.take_first_failures()
+            && !first.is_empty()
+        {
+            self.due.get_or_insert_default().failures.append(first);
         }
+        self.earlier.append(std::mem::take(&mut self.since_last_check));
     }
 
     /// Notes that a check has found entries that the server lacked before.
@@ -60,7 +69,9 @@ impl Withdrawal {
     /// the caller then flushes the search cache, which may hold the empty answers of this server.
     fn withdraw_all(&mut self) {
         self.earlier.append(std::mem::take(&mut self.since_last_check));
-        self.due.get_or_insert_default().append(std::mem::take(&mut self.earlier));
+        let due = self.due.get_or_insert_default();
+        due.failures.append(std::mem::take(&mut self.earlier));
+        due.was_incomplete = true;
     }
 
     /// Returns the failed binds that no check will judge any more, because the server is removed.
@@ -69,11 +80,11 @@ impl Withdrawal {
             self.earlier = ProvisionalFailures::default();
         }
         self.withdraw_all();
-        self.due.take().unwrap_or_default()
+        self.due.take().unwrap_or_default().failures
     }
 
     /// `is_replaced` is true while the server lacks entries, and another one gets its clients.
-    pub(super) fn take_due(&mut self, is_replaced: bool) -> Option<ProvisionalFailures> {
+    pub(super) fn take_due(&mut self, is_replaced: bool) -> Option<DueFailures> {
         let is_new = !std::mem::replace(&mut self.was_replaced, is_replaced);
         if is_replaced && (is_new || !self.since_last_check.is_empty() || !self.earlier.is_empty()) {
             self.withdraw_all();

@@ -111,21 +111,21 @@ impl ProvisionalFailures {
         self.0.truncate(MAX_FAILURES);
     }
 
+    /// Removes and returns the failures that are cached for a whole TTL for the first time. If only these are withdrawn,
+    /// an old password fails at most once more, and a known-good one keeps its short first TTL.
+    pub fn take_first_failures(&mut self) -> Self {
+        Self(self.0.extract_if(.., |failure| failure.level == 1).collect())
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 }
 
 impl<W> BindCache<W> {
-    /// Ends the failures that `server` caused because it lacked the accounts, and clears the suspect status that
-    /// resulted from them.
+    /// Ends the failures that a server may have caused because it lacked the accounts.
     #[must_use = "effects must be published"]
-    pub fn withdraw_failures(
-        &self,
-        server: &Arc<str>,
-        mut failures: ProvisionalFailures,
-        now: Tick,
-    ) -> Vec<StoreEffect> {
+    pub fn withdraw_failures(&self, mut failures: ProvisionalFailures, now: Tick) -> Vec<StoreEffect> {
         failures.keep_latest();
         let max_ttl = self.policy.load().max_ttl;
         let mut effects = Vec::new();
@@ -136,10 +136,14 @@ impl<W> BindCache<W> {
             effects.extend(self.withdraw(stored, now));
             effects.extend(in_record.and_then(|fact| self.withdraw_from_record(&fact)));
         }
-        if self.upstreams.with(server, std::mem::take).is_suspect() {
-            effects.push(StoreEffect::UpstreamTrusted { upstream: Arc::clone(server) });
-        }
         effects
+    }
+
+    /// Clears the suspect status of a server that has rejected known-good passwords because it lacked the accounts.
+    #[must_use = "effects must be published"]
+    pub fn trust_again(&self, server: &Arc<str>) -> Vec<StoreEffect> {
+        let was_suspect = self.upstreams.with(server, std::mem::take).is_suspect();
+        Vec::from_iter(was_suspect.then(|| StoreEffect::UpstreamTrusted { upstream: Arc::clone(server) }))
     }
 
     #[must_use = "effects must be published"]

@@ -99,7 +99,8 @@ impl Reloader {
             let addresses = target.state.addresses.all();
             let unjudged = addresses.iter().filter_map(|address| address.take_unjudged_failures());
             for failures in target.state.probation.take_failures().into_iter().chain(unjudged) {
-                gate.publish(gate.cache().withdraw_failures(&target.name, failures, gate.time().now()));
+                gate.publish(gate.cache().withdraw_failures(failures, gate.time().now()));
+                gate.publish(gate.cache().trust_again(&target.name));
             }
         }
     }

@@ -322,7 +322,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             } else if worker.with_settings(|settings| settings.targets.has_removed(target)) {
                 // A reload has overtaken this bind, so no check will show whether the server had the account.
                 let gate = &worker.shared.gate;
-                gate.publish(gate.cache().withdraw_failures(&target.name, failure.into(), gate.time().now()));
+                gate.publish(gate.cache().withdraw_failures(failure.into(), gate.time().now()));
             } else {
                 address.note_provisional_failure(failure, *sent_at);
             }
