@@ -199,9 +199,10 @@ impl FailedLogins {
             .ejection
             .filter(|it| self.is_frequent(it.degradation) && now.since(it.at) < EJECTION_TIME + PROBATION_TIME)
             .map(|it| Ejection { is_on_probation: now.since(it.at) >= EJECTION_TIME, ..it });
-        // A degraded server is tried after those that are down, so clients would wait for those in vain. This server may
-        // have recovered, or may be a cut-off domain controller that has most passwords of its branch office cached.
-        self.ejection.take_if(|_| !is_any_healthy);
+        // Stop skipping a domain controller that finds no logon server if no other server is healthy. A degraded server
+        // is tried after those that are down. If the writable controller is behind the same broken link, everybody in
+        // the branch office would wait for it, although this controller has most of their passwords cached.
+        self.ejection.take_if(|it| it.degradation == Degradation::NoLogonServer && !is_any_healthy);
         let mut symptoms = self.logins.iter().filter_map(|it| it.symptom).chain(self.ejection.map(|it| it.degradation));
         if !symptoms.any(|symptom| symptom == Degradation::NoLogonServer) {
             self.unchecked_logins = 0;

@@ -5,10 +5,11 @@ use super::cast::Application::{NeverReconnects, Partner};
 use super::client::Response::{Error, Refused, TimedOut};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
-    BindAtEmptyServer, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer, OldPasswordFailedAgain,
-    SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently, UnansweredRequestImprovedHealth,
+    BindAtEmptyServer, ClientStayedTooLong, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer,
+    OldPasswordFailedAgain, SearchFailedBesideWorkingServer, ServiceAccountFailedConcurrently,
+    UnansweredRequestImprovedHealth,
 };
-use super::site::Condition::{Silent, Stalled, Up};
+use super::site::Condition::{Busy, Silent, Stalled, Up};
 use super::site::{Data, Event, Server, Site};
 use super::timeline::seconds;
 use super::twin::Harm::{CorrectPasswordRejected, MoreFailures, NotServed, Violates};
@@ -22,6 +23,7 @@ const LAST_RESORT: u64 = 45;
 const DETECTION: u64 = 18;
 /// The proxy waits 25 seconds from the start of the last answered health check, so at least this long.
 const PAUSE: u64 = 17;
+const EJECTION: u64 = 60;
 const REQUEST_TIMEOUT: u64 = 10;
 const EVER: u64 = 86_400;
 
@@ -130,6 +132,19 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let has_none = |site: &Site| !site.has(|it| site.can_see_working(it));
             it.is(NotServed) && (it.has_standby() || it.got(Error(BUSY))) && it.ever(0, has_none)
+        },
+    },
+    Exception {
+        name: "a server that has rejected correct passwords stays degraded for 60 seconds",
+        page: "design/upstreams.md#logins-that-fail-on-one-server",
+        applies: |it| {
+            let site = it.timeline.at(it.difference.from);
+            let was_incomplete =
+                |server: usize| it.ever(EJECTION + DETECTION, |site| site.servers[server].data != Data::Complete);
+            let mut working = site.in_use().filter(|server| site.servers[*server].works());
+            let stays = it.is(Violates(ClientStayedTooLong)) || it.is(Violates(LoginFailedBesideHealthyServer));
+            let is_lost = (it.is(NotServed) && it.got(Error(BUSY))) || stays;
+            is_lost && site.has(|it| it.is_in_use() && it.condition == Busy) && working.all(was_incomplete)
         },
     },
     Exception {

@@ -360,3 +360,14 @@ fn a_new_server_cannot_replace_working_ones_if_it_has_a_symptom_that_they_do_not
         assert_eq!(new.obstacle_to_replacing(&[&working]).is_some(), expected, "{new:?}");
     }
 }
+
+#[test]
+fn a_server_that_has_never_had_the_service_account_and_hides_its_base_entry_serves_only_when_the_other_is_gone() {
+    let without_account =
+        |answer| View { service_account: ServiceAccountView::Missing { is_certain: true }, ..anonymous(&[answer]) };
+    let mut site = Site::showing(&[without_account(Entry), logged_in(Entry)]);
+    site.show(&[without_account(Missing), logged_in(Fails(51))]);
+    assert_eq!(site.tiers(), [Skipped, Failing]);
+    site.stop(1);
+    assert_eq!(site.tiers()[0], Substitute);
+}

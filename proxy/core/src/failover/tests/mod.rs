@@ -3,6 +3,7 @@
 mod data;
 mod reach;
 mod table;
+mod withdrawal;
 
 use std::time::Duration;
 
