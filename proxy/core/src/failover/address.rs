@@ -129,7 +129,7 @@ impl AddressHealth {
             Observation::PassedTest { now } => self.outage.iter_mut().for_each(|it| it.last_passed_test = Some(now)),
             Observation::Checked { view, began, policy } => self.record_check(view, began, policy),
             Observation::NewBaseline => self.checks.iter_mut().for_each(Checks::reset_baseline),
-            Observation::ServersChanged => self.outage.iter_mut().for_each(|it| it.is_confirmed = false),
+            Observation::ServersChanged => self.outage.iter_mut().for_each(|it| it.last_failed_check = None),
             Observation::BindAnswered => logins.answered(),
             Observation::BindTimedOut { login, limit, policy, now } => logins.timed_out(login, limit, policy, now),
             Observation::AcceptedLate => logins.accepted_late(),

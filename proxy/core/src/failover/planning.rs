@@ -74,13 +74,15 @@ pub fn plan(mut servers: Vec<ServerInput<'_>>, policy: &HealthCheck, now: Proces
     let has_untried = servers.iter().enumerate().any(|(number, it)| {
         it.is_listed && it.health.availability.is_up() && entries.iter().all(|entry| entry.server != number)
     });
+    let in_use = entries.iter().filter(|it| it.is_listed && it.tier != Tier::Skipped);
+    let last_outage = in_use.filter_map(|it| Some(it.input.health.outage?.since)).max().unwrap_or_default();
     let mut is_cut_off = true;
     let mut plans = Vec::new();
     for (number, server) in servers.iter().enumerate() {
         let own = || entries.iter().filter(move |entry| entry.server == number);
         let addresses: Vec<_> = own().map(|entry| entry.plan(&entries, has_untried, policy, timers)).collect();
         let listed: Vec<_> = own().zip(&addresses).filter(|(entry, _)| entry.input.is_listed).collect();
-        is_cut_off &= !server.is_listed || server.closes_port(&listed);
+        is_cut_off &= !server.is_listed || server.closes_port(&listed, last_outage);
         plans.push((server.plan(&listed, standbys[number], timers), addresses));
     }
     choose(&servers, &mut plans);
@@ -282,11 +284,11 @@ impl ServerInput<'_> {
     ///
     /// The port stays open while an upstream leads back to the proxy, whose checks would otherwise report a refused
     /// connection instead of that configuration mistake.
-    fn closes_port(&self, listed: &[(&PlannedAddress<'_>, &AddressPlan)]) -> bool {
+    fn closes_port(&self, listed: &[(&PlannedAddress<'_>, &AddressPlan)], last_outage: ProcessTick) -> bool {
         let availability = &self.health.availability;
         let is_out = |(entry, plan): &(&PlannedAddress<'_>, &AddressPlan)| {
             let is_confirmed = match self.is_resolvable {
-                true => entry.input.health.outage.is_some_and(|it| it.is_confirmed),
+                true => entry.input.health.outage.is_some_and(|it| it.is_confirmed(last_outage)),
                 false => availability.has_recent_failure(),
             };
             plan.tier == Tier::Skipped || (is_confirmed && entry.is_gone())

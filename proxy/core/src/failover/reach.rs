@@ -75,8 +75,7 @@ pub(super) struct Outage {
     failures: u32,
     pub(super) last: ReachFailure,
     pub(super) is_down: bool,
-    /// True once a check has failed.
-    pub(super) is_confirmed: bool,
+    pub(super) last_failed_check: Option<ProcessTick>,
     /// When an open connection was last tested, and when one last passed the test.
     pub(super) last_test: ProcessTick,
     pub(super) last_passed_test: Option<ProcessTick>,
@@ -97,13 +96,19 @@ impl Outage {
             failures: 0,
             last: failure,
             is_down: false,
-            is_confirmed: false,
+            last_failed_check: None,
             last_test: now,
             last_passed_test: None,
         });
         let failures = outage.failures.saturating_add(u32::from(source != Observer::EarlyCheck));
-        let is_confirmed = outage.is_confirmed || source != Observer::Client;
-        Self { failures, last: failure, is_down: failures >= policy.failure_threshold, is_confirmed, ..outage }
+        let last_failed_check = if source == Observer::Client { outage.last_failed_check } else { Some(now) };
+        Self { failures, last: failure, is_down: failures >= policy.failure_threshold, last_failed_check, ..outage }
+    }
+
+    /// Returns true if a check has confirmed the outage. At a server that refuses connections, that check must not be
+    /// older than `last_outage`: in a rolling restart, the first server is back before its next regular check.
+    pub(super) fn is_confirmed(self, last_outage: ProcessTick) -> bool {
+        self.last_failed_check.is_some_and(|at| at >= last_outage || self.last == ReachFailure::Timeout)
     }
 
     /// `is_silent` is true if the address has been silent for [`MAX_SERVER_PAUSE`].

@@ -185,3 +185,13 @@ fn a_login_that_hangs_moves_only_to_a_server_whose_logins_work() {
     site.observe(1, Observation::Answered);
     assert_eq!([0, 1].map(|it| site.address(it).logins), [Logins::Working; 2]);
 }
+
+#[test]
+fn the_port_stays_open_until_a_server_that_stopped_earlier_has_been_checked_again() {
+    let mut site = Site::of(2);
+    site.stop(0);
+    site.pass(1_000).stop(1);
+    assert!(!site.plan().is_cut_off);
+    site.fail(0, Other, EarlyCheck, 1);
+    assert!(site.plan().is_cut_off);
+}
