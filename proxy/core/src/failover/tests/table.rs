@@ -74,6 +74,8 @@ fn plan(states: [State; 2], has_priorities: bool) -> Plan {
                     site.observe(number, Observation::LoginElsewhere { login, is_accepted: rest == 'L', now });
                 }
                 site.fail(number, failure, Observer::Check, times);
+            } else if second > last_check && failure == ReachFailure::Other {
+                site.fail(number, failure, Observer::Check, 1);
             }
         }
     }
