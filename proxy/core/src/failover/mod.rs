@@ -35,4 +35,4 @@ pub use self::plans::{AddressPlan, Advice, Plan, ServerPlan, ShownState, Standin
 pub use self::reach::{MAX_SERVER_PAUSE, MIN_WAIT_FOR_SILENT_SERVER, Observer, Reach, ReachFailure};
 pub use self::rules::{Preference, Tier};
 pub use self::server::{Fault, ServerHealth};
-pub use withdrawal::DueFailures;
+pub use self::withdrawal::DueFailures;

@@ -30,6 +30,8 @@ pub struct ProvisionalFailure {
     stamp: Stamp,
     level: u8,
     shows_entry: bool,
+    /// True if no check has shown that the server lacked entries.
+    may_be_counted: bool,
     in_record: Option<Box<AccountFact>>,
 }
 
@@ -53,6 +55,7 @@ impl ProvisionalFailure {
                         level: *level,
                         // slapd sends the password policy control only for an entry that it has.
                         shows_entry: verdict.has_password_policy_control(),
+                        may_be_counted: false,
                         in_record: None,
                     });
                 }
@@ -112,9 +115,11 @@ impl ProvisionalFailures {
     }
 
     /// Removes and returns the failures that are cached for a whole TTL for the first time. If only these are withdrawn,
-    /// an old password fails at most once more, and a known-good one keeps its short first TTL.
+    /// an old password fails at most once more, and a known-good one keeps its short first TTL. They still use up the
+    /// failure budget, or an attacker who makes a check time out could lock the account despite soft lockout.
     pub fn take_first_failures(&mut self) -> Self {
-        Self(self.0.extract_if(.., |failure| failure.level == 1).collect())
+        let first = self.0.extract_if(.., |failure| failure.level == 1);
+        Self(first.map(|failure| ProvisionalFailure { may_be_counted: true, ..failure }).collect())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -129,12 +134,14 @@ impl<W> BindCache<W> {
         failures.keep_latest();
         let max_ttl = self.policy.load().max_ttl;
         let mut effects = Vec::new();
-        for ProvisionalFailure { name, digest, stamp, level: _, shows_entry: _, in_record } in failures.0 {
+        for ProvisionalFailure { name, digest, stamp, level: _, shows_entry: _, may_be_counted, in_record } in
+            failures.0
+        {
             let stored = self.shards.lock(&name).entries.fact(&name, &digest, max_ttl, now);
             // Another server may have rejected the password since.
             let Some(stored) = stored.filter(|stored| stored.stamp == stamp) else { continue };
             effects.extend(self.withdraw(stored, now));
-            effects.extend(in_record.and_then(|fact| self.withdraw_from_record(&fact)));
+            effects.extend(in_record.and_then(|fact| self.withdraw_from_record(&fact, may_be_counted)));
         }
         effects
     }
@@ -147,10 +154,12 @@ impl<W> BindCache<W> {
     }
 
     #[must_use = "effects must be published"]
-    fn withdraw_from_record(&self, AccountFact { record_key, event }: &AccountFact) -> Option<StoreEffect> {
+    fn withdraw_from_record(&self, fact: &AccountFact, may_be_counted: bool) -> Option<StoreEffect> {
+        let AccountFact { record_key, event } = fact;
         let EventKind::Failed(failed) = event.kind else { return None };
         let presented = PresentedPassword { is_stale: false, ..failed.presented };
-        let uncounted = FailedAttempt { presented, validity: Validity::ThisNameOnly, spent: 0, ..failed };
-        self.add_event(*record_key, EventKind::Failed(uncounted), event.at.next())
+        let spent = if may_be_counted { failed.spent } else { 0 };
+        let withdrawn = FailedAttempt { presented, validity: Validity::ThisNameOnly, spent, ..failed };
+        self.add_event(*record_key, EventKind::Failed(withdrawn), event.at.next())
     }
 }

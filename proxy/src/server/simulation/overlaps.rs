@@ -16,17 +16,13 @@ fn story(offset_milliseconds: u64, site: Site, steps: &[(Event, u64)]) -> Story 
     Story { traffic: Quiet, applications: vec![TwoAddresses], offset_milliseconds, ..Story::of(site, steps) }
 }
 
-fn with_service_account(site: Site) -> Site {
-    Site { reads_accounts: true, has_service_account: true, ..site }
-}
-
 #[test]
 fn a_correct_password_leaves_the_cache_even_if_no_check_has_seen_its_server_empty() {
     let silent = [(Holds(0, Empty), 4), (Becomes(0, Silent), 13), (Holds(0, Complete), 21), (Becomes(0, Up), 58)];
     let stalled = [(Holds(0, Empty), 1), (Becomes(0, Stalled), 9), (Becomes(0, Up), 4), (Holds(0, Complete), 43)];
     play([
-        story(3_825, with_service_account(Site::of(&[Own; 3])), &silent),
-        story(0, with_service_account(Site::of(&[Discovered; 2])), &stalled),
+        story(3_825, Site::of(&[Own; 3]).with_service_account(), &silent),
+        story(0, Site::of(&[Discovered; 2]).with_service_account(), &stalled),
     ]);
 }
 
@@ -55,7 +51,11 @@ fn removing_a_server_does_not_close_the_port_while_the_other_has_just_returned()
 fn a_slow_rejection_of_the_service_account_is_awaited_just_after_a_stall() {
     let site = Site { shares_connections: true, shows_users: true, rejection_seconds: 2, ..Site::of(&[Own]) };
     let steps = [(Becomes(0, Busy), 22), (ChangePassword, 13), (Becomes(0, Stalled), 21), (Becomes(0, Up), 15)];
-    play([Story { traffic: BindsFirst, applications: Vec::new(), ..story(1_612, with_service_account(site), &steps) }]);
+    play([Story {
+        traffic: BindsFirst,
+        applications: Vec::new(),
+        ..story(1_612, site.with_service_account(), &steps)
+    }]);
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn binds_from_before_a_reload_do_not_try_a_rejected_service_account_password() {
         rejection_seconds: 2,
         ..Site::of(&[Own; 3])
     };
-    let site = with_service_account(site).after(LacksContextCsn(1)).after(LacksContextCsn(2));
+    let site = site.with_service_account().after(LacksContextCsn(1)).after(LacksContextCsn(2));
     let steps =
         [(Rename, 43), (ChangePassword, 13), (Becomes(0, Silent), 13), (Remove(0), 4), (Becomes(2, Stalled), 20)];
     let applications = vec![Dovecot, TwoAddresses, Sssd, ListingJob, Phone];
@@ -76,14 +76,14 @@ fn binds_from_before_a_reload_do_not_try_a_rejected_service_account_password() {
 
 #[test]
 fn a_login_at_a_stalled_server_does_not_keep_the_checks_from_seeing_that_another_has_filled() {
-    let site = with_service_account(Site { has_soft_lockout: true, ..Site::of(&[SharedName; 2]) });
+    let site = Site { has_soft_lockout: true, ..Site::of(&[SharedName; 2]) }.with_service_account();
     let steps = [(Becomes(0, Stalled), 22), (Holds(1, Empty), 43), (Holds(1, Complete), 43)];
     play([Story { traffic: SearchesFirst, applications: Vec::new(), has_new_phones: true, ..story(0, site, &steps) }]);
 }
 
 #[test]
 fn a_server_that_stays_empty_after_a_shared_loss_does_not_replace_a_failing_one_at_once() {
-    let site = with_service_account(Site { shows_users: true, ..Site::of(&[Discovered; 2]) });
+    let site = Site { shows_users: true, ..Site::of(&[Discovered; 2]) }.with_service_account();
     let steps = [(Holds(0, Empty), 4), (Holds(1, Empty), 43), (Holds(1, Complete), 21), (Becomes(1, Busy), 13)];
     play([story(0, site.after(CloseToAnonymous(1)), &steps)]);
 }

@@ -316,15 +316,15 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             if !has_counted {
                 target.state.probation.note_failure(&failure);
             }
-            let worker = &self.exchange.session.worker;
-            if failure.shows_entry() {
-                // The server is not empty.
-            } else if worker.with_settings(|settings| settings.targets.has_removed(target)) {
-                // A reload has overtaken this bind, so no check will show whether the server had the account.
-                let gate = &worker.shared.gate;
-                gate.publish(gate.cache().withdraw_failures(failure.into(), gate.time().now()));
-            } else {
-                address.note_provisional_failure(failure, *sent_at);
+            if !failure.shows_entry() {
+                let worker = &self.exchange.session.worker;
+                // After a reload has overtaken this bind, no check will show whether the server had the account.
+                if worker.with_settings(|settings| settings.targets.has_removed(target)) {
+                    let gate = &worker.shared.gate;
+                    gate.publish(gate.cache().withdraw_failures(failure.into(), gate.time().now()));
+                } else {
+                    address.note_provisional_failure(failure, *sent_at);
+                }
             }
         }
         let (worker, request) = (&self.exchange.session.worker, self.exchange.request);

@@ -8,7 +8,7 @@ use crate::decision::judge::Ruling;
 use crate::decision::step::{Step, StepResult};
 use crate::decision::unprotected::UnprotectedAttempt;
 use crate::decision::{Accounts, Found, Read};
-use crate::store::FlushScope;
+use crate::store::{FlushScope, ProvisionalFailure, ProvisionalFailures};
 
 /// Returns a site at which the user's first login had no account read, and `checkSeconds` have passed since.
 fn after_unread_login() -> Site {
@@ -217,4 +217,23 @@ fn an_old_password_cached_during_a_slow_account_read_is_forwarded_at_most_once_a
         });
         assert_eq!(sent.count(), expected, "{failures_elsewhere}");
     }
+}
+
+#[test]
+fn failures_that_are_withdrawn_after_a_missed_health_check_still_use_up_the_budget() {
+    let sent = [false, true].map(|misses_checks| {
+        let mut site = Site { found: Some(Found::Late), ..Site::with_good_password(OpenLdap) };
+        let mut withdrawn = 0;
+        let sent = (0..10).filter(|_| {
+            site.wait(1.0);
+            let is_sent = site.guess(2).ends_with("send");
+            if let Some(failure) = ProvisionalFailure::among(&site.last.effects).filter(|_| misses_checks) {
+                let first = ProvisionalFailures::from(failure).take_first_failures();
+                withdrawn += usize::from(!site.cache.withdraw_failures(first, site.now).is_empty());
+            }
+            is_sent
+        });
+        (sent.count(), withdrawn)
+    });
+    assert_eq!(sent, [(3, 0), (3, 3)]);
 }
