@@ -43,6 +43,7 @@ pub mod prometheus;
 pub mod proxy;
 pub mod reading;
 pub mod releases;
+pub mod remote;
 pub mod samba;
 pub mod saslauthd;
 pub mod simulation;

@@ -65,6 +65,12 @@ impl Listener {
     pub fn mode(&self, cache: &Cache) -> Option<CacheMode> {
         self.relay.is_none().then(|| self.cache_mode.unwrap_or(cache.mode))
     }
+
+    /// Returns true if LDAP clients on other hosts can reach the listener, perhaps through a local load balancer.
+    pub fn serves_other_hosts(&self) -> bool {
+        let is_public = self.address.is_some_and(|address| !address.ip().to_canonical().is_loopback());
+        self.relay.is_none() && (is_public || self.proxy_protocol.is_some())
+    }
 }
 
 /// TLS on a listener.

@@ -26,7 +26,8 @@ pub struct Upstream {
     /// for the other modes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// The path of the server's Unix socket (`ldapi`).
+    /// The path of the server's Unix socket (`ldapi`). Clients on other hosts can use it only with
+    /// `insecureAllowAnonymous`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub socket: Option<PathBuf>,
     /// The failover order. Servers with the lowest number are used first, and servers with the same priority share the
@@ -48,6 +49,7 @@ pub struct Upstream {
     /// Allows anonymous clients to search and write even though they may get the proxy's own privileges. Required for
     /// clients on other hosts if the server is on a loopback address or a `socket`. Also required if the proxy has its
     /// own identity from `tls.certificateFile` or `socket`, and the server does not support the "Who am I?" operation.
+    /// With this option, all clients on other hosts get the permissions that a server on this host grants to local ones.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub insecure_allow_anonymous: bool,
 }

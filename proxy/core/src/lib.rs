@@ -25,7 +25,7 @@
 //! search_cache/  stats/      cached search results; statistics for reports
 //! store/                     the negative cache, known-good passwords, and account records
 //! account/                   reads accounts and lockout policies from each directory type
-//! time.rs
+//! client_origin.rs  time.rs
 //! ```
 //!
 //! # Where to find a feature
@@ -39,6 +39,7 @@
 //!   `store/saved.rs` adjusts them to the member's current time.
 
 pub mod account;
+pub mod client_origin;
 pub mod cluster;
 pub mod decision;
 pub mod failover;

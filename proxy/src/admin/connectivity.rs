@@ -13,7 +13,7 @@ use tokio::task::JoinError;
 
 use super::logins::{LoginProblem, Logins};
 use super::named_entries::NamedEntries;
-use super::{cache_only, guesses, omitted_suffixes, own_certificates};
+use super::{cache_only, guesses, omitted_suffixes, own_certificates, remote_clients};
 use crate::clock::Clock;
 use crate::config::{Listener, ListenerTls, Pin, Problem, SoftLockout, unwritable_audit_file, unwritable_state_folder};
 use crate::directory_server::connection::connect::Dialer;
@@ -253,6 +253,8 @@ async fn check_server(
             Err(error) => findings.push(CheckFinding::failed(about, &error.to_string())),
         }
     }
+    let request_limit = targets.policy.request_timeout_seconds.duration().min(longest);
+    findings.extend(remote_clients::finding(dialer, targets, target, directory.as_deref(), request_limit).await);
     // Whether accounts are safe from lockouts is reported only if the directory could be read or the configuration has
     // a lockout policy.
     if directory.is_some() || targets.lockout.is_some() {

@@ -17,6 +17,7 @@ mod named_entries;
 pub(crate) mod omitted_suffixes;
 mod own_certificates;
 pub mod query;
+mod remote_clients;
 mod routes;
 pub mod search_explanation;
 

@@ -38,6 +38,7 @@ pub(super) fn target(endpoint: TargetAddress, tls: Option<TargetTls>) -> Arc<Tar
         endpoint,
         tls,
         has_own_identity: false,
+        mixes_origins: false,
         own_identity: OwnIdentityProofs::default(),
         has_answered: false.into(),
         answers: AnswerWatch::default(),

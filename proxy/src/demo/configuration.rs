@@ -27,6 +27,9 @@ impl Addresses {
 
     pub fn configuration(&self) -> String {
         let Self { webmail, wiki, page, admin, directory } = self;
+        // Other systems have no 127.0.0.2 for remote clients. The demo's directory has no rule for local ones.
+        let lacks_source = !cfg!(target_os = "linux") && !webmail.ip().is_loopback();
+        let more = if lacks_source { ", insecureAllowAnonymous: true" } else { "" };
         format!(
             r#"listeners:
 - {{name: ldap, address: "{webmail}"}}
@@ -36,7 +39,7 @@ applications:
 - {{name: Webmail, listeners: [ldap], hint: "grep {{login}} /var/log/webmail.log"}}
 - {{name: Wiki, listeners: [wiki]}}
 upstreams:
-- {{name: directory, host: "{}", port: {}}}
+- {{name: directory, host: "{}", port: {}{more}}}
 # Reads the state of accounts. Most directories need bindDN and passwordFile here.
 directory: {{}}
 # In production, add cache.stateFile, so that known-good passwords survive a restart.

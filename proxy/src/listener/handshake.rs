@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::store::Source;
 use futures_util::FutureExt as _;
 use tokio::net::{TcpStream, UnixStream};
@@ -138,7 +139,8 @@ async fn establish(guard: &mut ConnectionGuard, socket: AcceptedSocket) -> Resul
             if address.is_some_and(|address| !guard.admitted.count_for_address(address, limits)) {
                 return Err(Closing::ConnectionsPerClient.into());
             }
-            let address = address.map(|address| ClientAddress::new(address, None));
+            // The status page is a local application. Its visitor gets no LDAP connection, only a password check.
+            let address = address.map(|address| ClientAddress::new(address, None, ClientOrigin::Local));
             return Ok(Established { transport: Transport::Unix(stream), address, announced: None });
         }
         AcceptedSocket::Tcp(stream, peer) => (TcpStream::from_std(stream).map_err(|_| End::Client)?, peer),
@@ -173,7 +175,8 @@ async fn establish(guard: &mut ConnectionGuard, socket: AcceptedSocket) -> Resul
             guard.listener.accept_tls(&guard.worker, stream, left).await?
         }
     };
-    Ok(Established { transport, address: Some(ClientAddress::new(address, Some(client.port()))), announced })
+    let address = ClientAddress::new(address, Some(client.port()), ClientOrigin::of(peer.ip(), address));
+    Ok(Established { transport, address: Some(address), announced })
 }
 
 /// Reads exactly the PROXY header from the stream, and no more, because a TLS handshake may follow.

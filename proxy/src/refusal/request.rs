@@ -38,7 +38,7 @@ refusals! {
          the proxy's own certificate or socket; configure the client to log in, or set insecureAllowAnonymous: true on \
          the upstream";
     OwnAddress: INSUFFICIENT_ACCESS_RIGHTS, "the proxy allows this request only after a login",
-        "the directory runs on the proxy's host, so an anonymous client on another host would get the permissions of a \
+        "the directory runs on the proxy's host, so an anonymous client on another host might get the permissions of a \
          local one; configure the client to log in, or set insecureAllowAnonymous: true on the upstream";
     LeadsBack: LOOP_DETECT, "the upstream of this proxy leads back to the proxy",
         "the proxy received its own health check; set host to the address of the directory server itself";

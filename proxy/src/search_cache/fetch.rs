@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use arc_swap::Guard;
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::search_cache::recording::{NotCacheable, Recording};
 use bindproxy_core::search_cache::rule::{Identity, ParsedSearch};
 use bindproxy_core::search_cache::rule_set::MAX_REQUEST_BYTES;
@@ -49,11 +50,17 @@ pub enum Lookup {
 
 impl Wanted {
     /// Returns `None` if no rule matches the search.
-    pub fn by(cache: &SearchCache, identity: Identity<'_>, request: &[u8], peek: &Peek) -> Option<Self> {
+    pub fn by(
+        cache: &SearchCache,
+        identity: Identity<'_>,
+        origin: Option<ClientOrigin>,
+        request: &[u8],
+        peek: &Peek,
+    ) -> Option<Self> {
         let active = cache.active.load();
         let rule_set = &active.as_ref().filter(|_| peek.total <= MAX_REQUEST_BYTES)?.rule_set;
         let request = SearchRequest::parse(request, peek).ok()?;
-        let asked = ParsedSearch::new(identity, &request);
+        let asked = ParsedSearch::new(identity, origin, &request);
         let rule = rule_set.rule_for(&asked)?;
         Some(Self { question: rule_set.question(rule, &asked), rule: rule.into(), active })
     }

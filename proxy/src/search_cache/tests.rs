@@ -65,7 +65,7 @@ impl Member {
     }
 
     fn look_up(&self, search: &[u8]) -> Lookup {
-        let wanted = Wanted::by(&self.cache, Identity::Bound(b"cn=Mail,dc=org"), search, &peek(search)).unwrap();
+        let wanted = Wanted::by(&self.cache, Identity::Bound(b"cn=Mail,dc=org"), None, search, &peek(search)).unwrap();
         wanted.look_up(&self.cache, Coalescing::Allowed, self.outside.now())
     }
 

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use bindproxy_core::client_origin::ClientOrigin;
+
 use super::Session;
 use crate::codec::bind::Bind;
 use crate::codec::control::session_tracking;
@@ -13,6 +15,7 @@ pub struct ClientAddress {
     address: IpAddr,
     /// `None` for a visitor of the status page.
     port: Option<u16>,
+    origin: ClientOrigin,
     /// The encoded control. Built for the first request that needs it.
     control: Option<Box<[u8]>>,
     /// LDAPv2 has no controls, and slapd refuses requests that carry one after an LDAPv2 bind.
@@ -20,8 +23,8 @@ pub struct ClientAddress {
 }
 
 impl ClientAddress {
-    pub fn new(address: IpAddr, port: Option<u16>) -> Self {
-        Self { address: address.to_canonical(), port, control: None, speaks_v2: false }
+    pub fn new(address: IpAddr, port: Option<u16>, origin: ClientOrigin) -> Self {
+        Self { address: address.to_canonical(), port, origin, control: None, speaks_v2: false }
     }
 
     pub(super) fn address(&self) -> IpAddr {
@@ -30,6 +33,10 @@ impl ClientAddress {
 
     pub(super) fn port(&self) -> Option<u16> {
         self.port
+    }
+
+    pub(super) fn origin(&self) -> ClientOrigin {
+        self.origin
     }
 
     fn control(&mut self, listener: &str) -> &[u8] {

@@ -35,6 +35,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::store::Source;
 use tokio::sync::oneshot;
 
@@ -123,6 +124,7 @@ impl Session {
     ) -> Box<Self> {
         let handle = worker.sessions.enter(worker.now());
         let reuses = worker.with_settings(|settings| settings.config.upstream_policy.reuse_connections);
+        let origin = address.as_ref().map_or(ClientOrigin::Local, ClientAddress::origin);
         Box::new(Self {
             worker,
             listener,
@@ -133,7 +135,7 @@ impl Session {
             searches: Searches::default(),
             operations: Operations::default(),
             transactions: Transactions::default(),
-            link: UpstreamLink::new(reuses),
+            link: UpstreamLink::new(origin, reuses),
             large_request: None,
             logging: None,
         })

@@ -2,7 +2,9 @@
 //!
 //! A directory may log the proxy's connections in by their client certificate or unix socket. An anonymous bind should
 //! end that login, but not every directory shows whether it did. And a directory on the proxy's host may have an access
-//! rule for 127.0.0.1 or for its socket, which must not apply to the clients on other hosts.
+//! rule for all of 127.0.0.0/8, which includes the address from which it sees the clients on other hosts.
+
+use bindproxy_core::client_origin::ClientOrigin;
 
 use super::Session;
 use super::sharing::is_harmless;
@@ -17,23 +19,16 @@ impl Session {
         let target = attached.target();
         let refusal = if target.hides_login() && !reads_root_dse(request, peek) {
             Refusal::OwnIdentity
-        } else if self.is_remote() && attached.address().is_local() && !needs_no_access(request, peek) {
+        } else if self.link.origin() == ClientOrigin::Remote
+            && attached.address().is_local()
+            && !needs_no_access(request, peek)
+        {
             Refusal::OwnAddress
         } else {
             return None;
         };
         let is_allowed = self.worker.with_settings(|settings| settings.targets.allows_anonymous(target));
         (!is_allowed).then_some(refusal)
-    }
-
-    /// Returns true if the search cache may hold results that the directory gave to a client on the proxy's host
-    /// because of that client's address, and that this client would not get.
-    pub(super) fn must_not_share_anonymous_results(&self) -> bool {
-        self.is_remote() && self.worker.with_settings(|settings| settings.targets.refuses_remote_anonymous())
-    }
-
-    fn is_remote(&self) -> bool {
-        self.source.address().is_some_and(|address| !address.is_loopback())
     }
 }
 

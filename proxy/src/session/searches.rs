@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Poll, ready};
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::search_cache::invalidations::UNANSWERED_WRITE_DURATION;
 use bindproxy_core::search_cache::rule::Identity;
 use bindproxy_core::search_cache::store::COALESCE_TIMEOUT;
@@ -53,7 +54,9 @@ impl Session {
     ) -> Handled {
         let shared = &self.worker.shared;
         let has_cache = self.worker.with_settings(|settings| settings.config.search_cache.is_some());
-        let Some(Some(wanted)) = has_cache.then(|| Wanted::by(&shared.searches, self.identity(), request, peek)) else {
+        let wanted =
+            has_cache.then(|| Wanted::by(&shared.searches, self.identity(), self.origin_seen(), request, peek));
+        let Some(Some(wanted)) = wanted else {
             return self.forward(request, peek, OnSuccess::Nothing, now, to_upstream);
         };
         let has_time = self.searches.waits_until.is_none_or(|until| now < until);
@@ -104,7 +107,6 @@ impl Session {
     /// Returns the identity under which the search cache stores and finds this session's answers.
     fn identity(&self) -> Identity<'_> {
         match self.link.login() {
-            Login::Anonymous if self.must_not_share_anonymous_results() => Identity::Uncertain,
             // After a failed bind or an LDAPv2 bind, the connection may return different results than other anonymous
             // connections.
             Login::Anonymous if self.link.attached().is_none_or(Attachment::is_anonymous) => Identity::Anonymous,
@@ -128,6 +130,14 @@ impl Session {
             | Login::Opaque { .. }
             | Login::OpaqueMaybeWrapped { .. } => Identity::Uncertain,
         }
+    }
+
+    /// Returns the client's origin if a directory on this host could make its answers depend on it.
+    fn origin_seen(&self) -> Option<ClientOrigin> {
+        // A reload or DNS may have removed the server of the attached connection from the settings.
+        let is_seen = self.link.attached().is_some_and(|it| it.target().separates_origins_at(it.address()))
+            || self.worker.with_settings(|settings| settings.targets.iter().any(|it| it.separates_origins()));
+        is_seen.then(|| self.link.origin())
     }
 
     fn may_use_cache(&self, message_id: u32) -> bool {

@@ -1,9 +1,10 @@
-//! The groups of sessions that may share connections on one worker, by identity.
+//! The groups of sessions that may share connections on one worker, by identity and origin.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::{Rc, Weak};
 
+use bindproxy_core::client_origin::ClientOrigin;
 use rand::RngExt as _;
 use zeroize::Zeroizing;
 
@@ -24,8 +25,9 @@ use crate::directory_server::endpoint::session_slots::{HeldByClients, SlotKind};
 pub struct Groups {
     resources: Rc<Resources>,
     workers: usize,
-    anonymous: Rc<Group>,
-    /// The groups of logged-in sessions, indexed by the keyed hash of name and password as they were sent. The name
+    /// Indexed by [`ClientOrigin`].
+    anonymous: [Rc<Group>; 2],
+    /// The groups of logged-in sessions, indexed by the keyed hash of origin, name, and password as sent. The name
     /// alone is not enough. After Alice has changed a stolen password, the attacker's session could otherwise go on
     /// using the connections that she opens with the new one.
     logged_in: RefCell<HashMap<blake3::Hash, Weak<Group>>>,
@@ -39,7 +41,8 @@ impl Groups {
     pub fn new(pool: Rc<Pool>, workers: usize) -> Self {
         let limits = Limits::of(&pool.routing.targets(), workers);
         let resources = Resources::new(pool, limits);
-        let anonymous = Group::new(Kind::Anonymous, resources.clone());
+        let anonymous = [ClientOrigin::Local, ClientOrigin::Remote]
+            .map(|origin| Group::new(Kind::Anonymous, origin, resources.clone()));
         Self {
             resources,
             workers,
@@ -57,16 +60,17 @@ impl Groups {
 
     /// Adds a session to the group of sessions with the same name and password, after the directory has accepted `bind`
     /// without restrictions.
-    pub fn admit(&self, bind: &Bind, serial: Serial) -> Option<Membership> {
+    pub fn admit(&self, bind: &Bind, origin: ClientOrigin, serial: Serial) -> Option<Membership> {
         if !matches!(self.resources.limits.get().mode, SharingMode::SameCredentials | SharingMode::WhenNeeded) {
             return None;
         }
         let password = bind.ordinary_password()?;
         let mut hasher = Zeroizing::new(blake3::Hasher::new_keyed(&self.key));
+        hasher.update(&[origin as u8]);
         let identity = hasher.update(&bind.name().len().to_le_bytes()).update(bind.name()).update(password).finalize();
         let mut groups = self.logged_in.borrow_mut();
         let known = groups.entry(identity).or_default();
-        let group = known.upgrade().unwrap_or_else(|| Group::new(Kind::LoggedIn, self.resources.clone()));
+        let group = known.upgrade().unwrap_or_else(|| Group::new(Kind::LoggedIn, origin, self.resources.clone()));
         *known = Rc::downgrade(&group);
         Some(Membership::new(group, serial))
     }
@@ -128,19 +132,24 @@ impl Groups {
     }
 
     /// Returns a connection for an anonymous session whose next request can be shared.
-    pub async fn attach_anonymous(&self, last: Option<&TargetState>) -> Result<Attachment, CheckoutError> {
-        let membership = self.anonymous_membership();
+    pub async fn attach_anonymous(
+        &self,
+        origin: ClientOrigin,
+        last: Option<&TargetState>,
+    ) -> Result<Attachment, CheckoutError> {
+        let membership = self.anonymous_membership(origin);
         if !membership.is_one_of_many() {
-            return Ok(Attachment::Own(self.resources.pool.checkout(Need::Anonymous, last).await?, Some(membership)));
+            let own = self.resources.pool.checkout(Need::Anonymous, origin, last).await?;
+            return Ok(Attachment::Own(own, Some(membership)));
         }
-        Ok(match self.anonymous.anonymous_connection().await? {
+        Ok(match self.anonymous[origin as usize].anonymous_connection().await? {
             Found::Shared(shared) => Attachment::Shared(Channel::open(membership, shared)),
             Found::Fallback(own) => Attachment::Own(own, Some(membership)),
         })
     }
 
-    pub fn anonymous_membership(&self) -> Membership {
-        Membership::new(self.anonymous.clone(), self.next_serial())
+    pub fn anonymous_membership(&self, origin: ClientOrigin) -> Membership {
+        Membership::new(self.anonymous[origin as usize].clone(), self.next_serial())
     }
 
     /// Follows changes of the configuration and of the servers. Called every second, and after a reload.
@@ -148,7 +157,7 @@ impl Groups {
         self.resources.limits.set(Limits::of(&self.resources.pool.routing.targets(), self.workers));
         self.resources.wipe();
         self.resources.pool.shortage.notify_one();
-        self.anonymous.sweep();
+        self.anonymous.iter().for_each(|group| group.sweep());
         self.logged_in.borrow_mut().retain(|_, group| group.upgrade().inspect(|group| group.sweep()).is_some());
     }
 }

@@ -92,6 +92,10 @@ fn leads_to(route: &Route, target: &Target) -> bool {
 }
 
 fn is_secure_enough(route: &Route, upstream: &Endpoints, target: &Target) -> bool {
+    // The connections were opened with `insecureAllowAnonymous`, so remote clients have local permissions on them.
+    if route.target.mixes_origins && target.separates_origins_at(&route.address) {
+        return false;
+    }
     match (&target.tls, upstream.trust()) {
         (Some(tls), Some(trust)) => trust.accepts(&route.chain, &tls.server_name, route.verified_at),
         (None, _) | (_, None) => true,

@@ -11,7 +11,7 @@ use bindproxy_core::time::ProcessTick;
 use super::discover::endpoints::{Endpoints, TargetError};
 use super::select;
 use crate::codec::frame::Peek;
-use crate::config::{CacheMode, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
+use crate::config::{CacheMode, Listener, Loaded, RequestPasswordPolicy, Strategy, TellClientAddress, UpstreamPolicy};
 use crate::directory_server::affinity::NameHash;
 use crate::directory_server::connection::implicit_login::FirstUse;
 use crate::directory_server::endpoint::Target;
@@ -50,6 +50,8 @@ pub struct Targets {
     pub service_account: Option<Arc<ServiceAccount>>,
     /// The configured lockout policy.
     pub lockout: Option<Lockout>,
+    /// True if a listener may get clients from other hosts.
+    has_remote_clients: bool,
     /// True if a listener is in shadow mode.
     pub in_shadow: bool,
     /// How long failures are cached.
@@ -86,6 +88,7 @@ impl Targets {
             check_mark,
             service_account: ServiceAccount::build(loaded, metrics),
             lockout: config.lockout_policy.as_ref().map(Lockout::from),
+            has_remote_clients: config.listeners.iter().any(Listener::serves_other_hosts),
             in_shadow: config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Shadow)),
             removal: Removal::WhenReplaced,
             rules: VerdictRules::new(&config.cache.verdicts),
@@ -396,9 +399,10 @@ impl Targets {
         configured.any(|it| *it.name == *target.upstream && it.insecure_allow_anonymous)
     }
 
-    /// Returns true if any server is on this host, and anonymous clients on other hosts may not use it.
-    pub fn refuses_remote_anonymous(&self) -> bool {
-        self.iter().any(|target| target.state.addresses.has_local() && !self.allows_anonymous(target))
+    /// Returns true if `target` may get both local and remote clients, on connections from different addresses.
+    #[inline]
+    pub fn has_both_origins(&self, target: &Target) -> bool {
+        self.has_remote_clients && target.separates_origins()
     }
 
     /// Returns whether binds to `target` carry the password policy control even if the client did not send it.

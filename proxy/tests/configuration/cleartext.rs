@@ -14,7 +14,7 @@ const ENCRYPTED: &str = "host: dc1, tls: {mode: LDAPS, caFile: ca.crt}";
 
 #[test]
 fn a_listener_reachable_from_other_hosts_must_allow_cleartext_explicitly() {
-    for upstream in [ENCRYPTED, "socket: /run/slapd/ldapi"] {
+    for upstream in [ENCRYPTED, "socket: /run/slapd/ldapi, insecureAllowAnonymous: true"] {
         assert_eq!(problems("address: '[::]:389'", upstream), ["listeners[0].tls"]);
         assert_eq!(problems("address: '[::]:389', tls: StartTLS", upstream), ["listeners[0].requireTLS"]);
     }

@@ -107,7 +107,7 @@ upstreams:
   tls: {mode: LDAPS, caFile: ca.crt, serverName: localhost, minVersion: TLSv1.3, certificateFile: client.crt, keyFile: client.key}
 - {name: dc2, host: 10.1.2.3, port: 389, tls: {mode: Disabled}, insecureAllowCleartext: true}
 - {name: dc3, host: dc3.corp.example, tls: {mode: StartTLS, caFile: ca.crt}, weight: 0, priority: 2}
-- {name: here, socket: /run/slapd/ldapi}
+- {name: here, socket: /run/slapd/ldapi, insecureAllowAnonymous: true}
 upstreamPolicy: {strategy: LeastConnections, connectTimeoutSeconds: 3, requestTimeoutSeconds: 10, maxConnections: 64, reservedForBinds: 8,
                  idleTimeoutSeconds: 600, healthCheck: {intervalSeconds: 5, failureThreshold: 3, successThreshold: 2}}
 relays:

@@ -467,6 +467,30 @@ upstreams:
 }
 
 #[test]
+fn an_upstream_with_only_one_source_address_cannot_serve_other_hosts() {
+    const PROBLEM: &str = "clients on other hosts would get the directory's permissions for local clients; use \
+                           `host: 127.0.0.1` instead, which they reach from 127.0.0.2";
+    for listener in [
+        r#"address: "[::]:3389""#,
+        r#"address: "127.0.0.1:3389", proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}"#,
+    ] {
+        expect(
+            &format!(
+                r#"listeners: [{{name: a, {listener}}}]
+upstreams:
+- {{name: a, socket: /run/slapd/ldapi}}
+- {{name: b, host: "::1"}}
+- {{name: c, host: localhost}}
+- {{name: d, host: "::ffff:127.0.0.1"}}
+- {{name: e, socket: /run/ldapi, insecureAllowAnonymous: true}}
+"#
+            ),
+            &[&format!("upstreams[0].socket: {PROBLEM}"), &format!("upstreams[1].host: {PROBLEM}")],
+        );
+    }
+}
+
+#[test]
 fn cleartext_to_another_host_must_be_allowed_explicitly() {
     expect(
         r#"listeners: [{name: a, address: "127.0.0.1:3389"}]

@@ -50,6 +50,7 @@ mod password_changes;
 mod password_checker;
 mod pools;
 mod reload_command;
+mod remote_clients;
 mod replicas;
 mod reset_count;
 mod restored_password;

@@ -1,13 +1,11 @@
 //! What the proxy must not allow unless the administrator has asked for it.
 
-use std::net::SocketAddr;
 use std::process::Command;
 
 use bindproxy::codec::code::{INSUFFICIENT_ACCESS_RIGHTS, INVALID_CREDENTIALS, SUCCESS};
-use bindproxy::proxy_protocol::{Ends, header};
 use bindproxy_tests::guessing::{self, RIGHT, Site};
-use bindproxy_tests::ldap::{Connection, Endpoint};
 use bindproxy_tests::proxy::{Configuration, PATIENT, binary};
+use bindproxy_tests::remote::OtherHost;
 use bindproxy_tests::request::{self, Change, Scope};
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
@@ -20,47 +18,30 @@ fn a_remote_anonymous_client_does_not_get_the_access_of_the_proxys_host() {
     let search = |base: &str| request::search(base, Scope::Base, &request::present("objectClass"), &["cn"], 0);
     for (upstream, more, expected) in [
         (slapd.endpoint(), "", INSUFFICIENT_ACCESS_RIGHTS),
-        (slapd.unix(), "", INSUFFICIENT_ACCESS_RIGHTS),
+        (slapd.unix(), "insecureAllowAnonymous: true", SUCCESS),
         (slapd.endpoint(), "insecureAllowAnonymous: true", SUCCESS),
     ] {
-        let address = ports::free_address();
-        let balancer = "proxyProtocol: {mode: V2, trustedCIDRs: [127.0.0.0/8]}";
+        let other_host = OtherHost::default();
         let proxy = Configuration::default()
             .upstream("directory", &upstream, more)
-            .listener(&format!("name: lb, address: '{address}', {balancer}"))
+            .listener(&other_host.listener())
             .section("searchCache", &format!("rules: [{{name: all, base: '{SUFFIX}', ttlSeconds: 600}}]"))
             .start();
         // A local client fills the search cache.
         assert_eq!(proxy.endpoint().connect().try_code(&search(&dn)), Some(SUCCESS));
-        let mut remote = Endpoint::tcp(address).connect();
-        let ends = Ends { client: "192.0.2.7:1234".parse().unwrap(), server: "192.0.2.1:389".parse().unwrap() };
-        remote.send(&header(Some(ends)));
+        let mut remote = other_host.connect();
         assert_eq!([remote.try_code(&search("")), remote.try_code(&search(&dn))], [Some(SUCCESS), Some(expected)]);
         assert_eq!((remote.bind(&dn, RIGHT), remote.try_code(&search(&dn))), (SUCCESS, Some(SUCCESS)));
     }
 }
 
-/// A proxy on the directory's host, with a listener for clients on other hosts.
-fn for_remote_clients(slapd: &Slapd, address: SocketAddr, upstream_fields: &str) -> Configuration {
-    Configuration::default()
-        .upstream("directory", &slapd.endpoint(), upstream_fields)
-        .listener(&format!("name: lb, address: '{address}', proxyProtocol: {{mode: V2, trustedCIDRs: [127.0.0.0/8]}}"))
-}
-
-fn connect_remotely(address: SocketAddr) -> Connection {
-    let mut remote = Endpoint::tcp(address).connect();
-    let ends = Ends { client: "192.0.2.7:1234".parse().unwrap(), server: "192.0.2.1:389".parse().unwrap() };
-    remote.send(&header(Some(ends)));
-    remote
-}
-
 #[test]
 fn a_client_that_loses_its_access_between_two_pages_is_disconnected() {
-    let (slapd, address) = (Slapd::shared(), ports::free_address());
+    let (slapd, other_host) = (Slapd::shared(), OtherHost::default());
     let dn = slapd.add_user("pages-remotely", RIGHT);
     slapd.add_user("second-page", RIGHT);
-    let _proxy = for_remote_clients(slapd, address, "").start();
-    let mut remote = connect_remotely(address);
+    let _proxy = Configuration::in_front_of(&slapd.endpoint()).listener(&other_host.listener()).start();
+    let mut remote = other_host.connect();
     assert_eq!(crowd::page(&mut remote, PEOPLE, b"").0.code(), INSUFFICIENT_ACCESS_RIGHTS);
     assert_eq!(remote.bind(&dn, RIGHT), SUCCESS);
     let (_, cookie) = crowd::page(&mut remote, PEOPLE, b"");
@@ -70,11 +51,11 @@ fn a_client_that_loses_its_access_between_two_pages_is_disconnected() {
 
 #[test]
 fn a_remote_client_with_an_expired_password_does_not_get_the_access_of_the_proxys_host() {
-    let (slapd, address) = (Slapd::shared(), ports::free_address());
+    let (slapd, other_host) = (Slapd::shared(), OtherHost::default());
     let dn = slapd.add_user("expired-remotely", RIGHT);
     slapd.modify(&dn, &[(Change::Replace, "pwdChangedTime", &[b"20200101000000Z"])]);
-    let _proxy = for_remote_clients(slapd, address, "").start();
-    let mut remote = connect_remotely(address);
+    let _proxy = Configuration::in_front_of(&slapd.endpoint()).listener(&other_host.listener()).start();
+    let mut remote = other_host.connect();
     assert_eq!(remote.bind(&dn, RIGHT), INVALID_CREDENTIALS);
     assert_eq!(crowd::search(&mut remote, &dn), INSUFFICIENT_ACCESS_RIGHTS);
 }

@@ -1,14 +1,14 @@
 //! Rules for `upstreams` and `upstreamPolicy`.
 
 use std::collections::HashSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use super::servers::{Kind, ServerFields};
 use super::{discover, name};
 use crate::problem::Report;
 use crate::tree::{quoted, without_password};
 use crate::{
-    Config, Discover, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode,
+    Config, Discover, Listener, RequestPasswordPolicy, SharingMode, Strategy, Upstream, UpstreamPolicy, UpstreamTlsMode,
 };
 
 pub(super) fn check(config: &Config, report: &mut Report) {
@@ -43,6 +43,7 @@ pub(super) fn check(config: &Config, report: &mut Report) {
             }
             UpstreamTlsMode::StartTLS | UpstreamTlsMode::LDAPS => server.check_tls(report),
         }
+        remote_clients(config, report, &path, upstream);
     }
     check_reserved_for_binds(&config.upstream_policy, report);
     sharing(config, report);
@@ -146,6 +147,26 @@ fn check_sharing_threshold(config: &Config, report: &mut Report) {
             &["upstreamPolicy.sharing.mode", "cache.requestPasswordPolicy"],
             format!("it has no effect, because the mode is {mode:?}"),
             "remove the field, or set `mode: WhenNeeded`",
+        );
+    }
+}
+
+/// A Unix socket and `::1` have only one source address, so the directory would take remote clients for local ones.
+fn remote_clients(config: &Config, report: &mut Report, path: &str, upstream: &Upstream) {
+    let is_ipv6_loopback =
+        |host: &str| host.parse::<Ipv6Addr>().is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified());
+    let field = match (&upstream.socket, &upstream.host) {
+        _ if upstream.insecure_allow_anonymous => return,
+        (Some(_), None) => "socket",
+        (None, Some(host)) if is_ipv6_loopback(host) => "host",
+        (_, _) => return,
+    };
+    if let Some(index) = config.listeners.iter().position(Listener::serves_other_hosts) {
+        report.problem(
+            format!("{path}.{field}"),
+            &[&format!("listeners[{index}]"), &format!("{path}.insecureAllowAnonymous")],
+            "clients on other hosts would get the directory's permissions for local clients",
+            "use `host: 127.0.0.1` instead, which they reach from 127.0.0.2",
         );
     }
 }

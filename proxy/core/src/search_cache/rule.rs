@@ -8,6 +8,7 @@ use bindproxy_codec::search_request::SearchRequest;
 use bindproxy_codec::shape::Shape;
 use bindproxy_config::SearchRule;
 
+use crate::client_origin::ClientOrigin;
 use crate::time::Tick;
 
 /// The identity under which a search runs.
@@ -39,14 +40,16 @@ pub enum Mismatch {
 /// A search and its identity. Names are normalized only if a rule needs to compare them, and once for all rules.
 pub struct ParsedSearch<'a> {
     pub(super) identity: Identity<'a>,
+    /// Set if the directory may answer local and remote clients differently.
+    pub(super) origin: Option<ClientOrigin>,
     pub(super) request: &'a SearchRequest<'a>,
     base: OnceCell<Option<Dn>>,
     name: OnceCell<FoldedName>,
 }
 
 impl<'a> ParsedSearch<'a> {
-    pub fn new(identity: Identity<'a>, request: &'a SearchRequest<'a>) -> Self {
-        Self { identity, request, base: OnceCell::new(), name: OnceCell::new() }
+    pub fn new(identity: Identity<'a>, origin: Option<ClientOrigin>, request: &'a SearchRequest<'a>) -> Self {
+        Self { identity, origin, request, base: OnceCell::new(), name: OnceCell::new() }
     }
 
     pub(super) fn base(&self) -> Option<&Dn> {
@@ -91,7 +94,7 @@ impl Rule {
 
     /// Returns why the rule does not match a search, or `None` if it does.
     pub fn explain(&self, identity: Identity<'_>, request: &SearchRequest<'_>) -> Option<Mismatch> {
-        self.mismatch(&ParsedSearch::new(identity, request))
+        self.mismatch(&ParsedSearch::new(identity, None, request))
     }
 
     /// Tests the cheap fields first, because every search of every client passes through here.

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::rule::{Identity, ParsedSearch, Rule};
 use super::update::{Bucket, CacheQuery, ChangeScope, Key, RuleSetId};
+use crate::client_origin::ClientOrigin;
 use crate::store::Keys;
 
 /// Change this string when a release computes keys differently, so that members do not mix the two kinds of keys during
@@ -61,7 +62,7 @@ impl RuleSet {
         let config = &self.rules[usize::from(rule)].config;
         Some(CacheQuery {
             rule_set: self.id,
-            key: self.key_of(search.identity, search.request.octets, config.ttl_seconds.duration())?,
+            key: self.key_of(search, config.ttl_seconds.duration())?,
             rule,
             depends_on_everything: config.depends_on.is_none() || depends_on_everything(search.request),
             identity: self.bucket(search.name().unwrap_or_default()),
@@ -69,14 +70,22 @@ impl RuleSet {
         })
     }
 
-    fn key_of(&self, identity: Identity<'_>, request: &[u8], ttl: Duration) -> Option<Key> {
-        let (kind, name) = match identity {
+    fn key_of(&self, search: &ParsedSearch<'_>, ttl: Duration) -> Option<Key> {
+        let (kind, name) = match search.identity {
             Identity::Uncertain => return None,
             Identity::Anonymous => (0_u32, &[][..]),
             Identity::Bound(name) => (1, name),
             Identity::BoundAt(name, login) => (u32::try_from(2 + u128::from(login.0) / ttl.as_millis()).ok()?, name),
         };
-        let parts = [&kind.to_le_bytes(), &u32::try_from(name.len()).ok()?.to_le_bytes(), name, request];
+        // Both origins need a prefix, which no `kind` begins with. Without one, remote clients would share results with
+        // members that run 0.10.0, and local clients with members that reach the directory over the network.
+        let origin: &[u8] = match search.origin {
+            None => b"",
+            Some(ClientOrigin::Local) => b"\xFF\xFF\xFF\xFFL",
+            Some(ClientOrigin::Remote) => b"\xFF\xFF\xFF\xFFR",
+        };
+        let name_length = u32::try_from(name.len()).ok()?.to_le_bytes();
+        let parts = [origin, &kind.to_le_bytes(), &name_length, name, search.request.octets];
         let hash = match [0; INLINE_BYTES].get_mut(..parts.iter().map(|part| part.len()).sum()) {
             Some(input) => {
                 let mut rest = &mut *input;

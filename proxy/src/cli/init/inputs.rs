@@ -87,6 +87,16 @@ impl Inputs {
             let problem = "pods cannot reach an ldapi:// socket; with --kubernetes, use ldaps://HOST or ldap://HOST";
             return Err(InitError::Input(problem.to_owned()));
         }
+        let platform = Platform::of(arguments)?;
+        let serves_other_hosts =
+            matches!(&platform, Platform::Host(it) if !it.clients.ip().to_canonical().is_loopback());
+        if let Some(server) = servers.iter().find(|it| serves_other_hosts && it.has_one_source()) {
+            return Err(InitError::Input(format!(
+                "at {}, clients on other hosts would get the directory's permissions for local clients; use \
+                 ldap://127.0.0.1 or ldaps://127.0.0.1 instead",
+                server.place
+            )));
+        }
         Ok(Self {
             servers,
             passes_through: arguments.pass_through_authentication,
@@ -100,7 +110,7 @@ impl Inputs {
                 None => Some(ServerTls::generate(&arguments.self_signed)?),
             },
             mode: if arguments.shadow { CacheMode::Shadow } else { CacheMode::Enforce },
-            platform: Platform::of(arguments)?,
+            platform,
             is_sidecar: arguments.sidecar,
         })
     }

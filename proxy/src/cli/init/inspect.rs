@@ -11,7 +11,7 @@ use bindproxy_help_desk::text;
 use bindproxy_status::Safety;
 use bindproxy_terminal::{explanation, safe};
 
-use super::inputs::Inputs;
+use super::inputs::{Inputs, Platform};
 use super::setup::{self, Setup, Tracking};
 use super::trust::Server;
 use super::{base_dns, host_file};
@@ -227,7 +227,10 @@ fn trial_configuration(setup: &Setup) -> Result<Loaded, InitError> {
     let mut loaded = config::load_text(&lines.join("\n"), folder.path())
         .map_err(|problems| InitError::Input(problems.to_string()))?;
     loaded.material.directory_login.clone_from(&setup.login);
-    // The trial configuration never listens, but the check of referrals depends on the TLS mode of the listener.
+    // The trial configuration never listens, but the checks depend on the address and the TLS mode of the listener.
+    if let Platform::Host(listening) = &setup.inputs.platform {
+        loaded.config.listeners.iter_mut().for_each(|listener| listener.address = Some(listening.clients));
+    }
     if setup.inputs.server_tls.is_some() {
         loaded.config.listeners.iter_mut().for_each(|listener| listener.tls = config::ListenerTls::LDAPS);
     }

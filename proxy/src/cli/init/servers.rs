@@ -1,7 +1,7 @@
 //! Parses the URLs of the directory servers.
 
 use std::fmt;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 use bindproxy_terminal::needs_escaping;
@@ -67,6 +67,11 @@ impl ServerUrl {
         };
         let place = Place::Network(HostPort { host: place.host.clone(), port });
         Some(Self { name: self.name.clone(), place, mode: UpstreamTlsMode::LDAPS })
+    }
+
+    /// Returns true for a Unix socket or `::1`, where the server cannot tell the proxy's remote clients from local ones.
+    pub(super) fn has_one_source(&self) -> bool {
+        matches!(self.place, Place::Socket(_)) || self.place.host().parse() == Ok(Ipv6Addr::LOCALHOST)
     }
 
     pub(super) fn is_loopback(&self) -> bool {

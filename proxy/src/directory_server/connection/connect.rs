@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::{ClientOrigin, REMOTE_SOURCE};
 use bindproxy_core::failover::Reach;
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
@@ -49,6 +50,9 @@ pub enum ConnectError {
     /// This process or its host has no file descriptor left. It says nothing about the directory.
     #[error("no file descriptor is left for a connection to {address}: {cause}")]
     NoDescriptor { address: String, cause: io::Error },
+    /// The server works for local clients, so this says nothing about its health.
+    #[error(transparent)]
+    OnlyLocal(#[from] OnlyLocal),
     #[error("no connection within {:.1} s", .0.as_secs_f32())]
     Timeout(Duration),
     #[error("TLS with the server failed: {0}")]
@@ -58,6 +62,28 @@ pub enum ConnectError {
     /// The StartTLS request got no answer.
     #[error("StartTLS: {0}")]
     StartTls(#[from] ExchangeError),
+}
+
+/// Why remote clients cannot use a server on this host without getting the permissions of local ones.
+#[derive(Debug, Error)]
+pub enum OnlyLocal {
+    #[error(
+        "clients on other hosts cannot use a Unix socket or ::1, where they would get the permissions of local ones; \
+         set host: 127.0.0.1"
+    )]
+    NoAddress,
+    #[error(
+        "clients on other hosts need the source address {REMOTE_SOURCE}, which this host lacks; add it to the loopback \
+         interface (macOS: ifconfig lo0 alias {REMOTE_SOURCE})"
+    )]
+    NoSource,
+}
+
+/// A stream to a server, on which nothing has been sent.
+pub struct Opened {
+    transport: Transport,
+    /// See [`UpstreamConnection::origin`].
+    origin: Option<ClientOrigin>,
 }
 
 impl ConnectError {
@@ -87,7 +113,7 @@ impl ConnectError {
             Self::Resolve(_) => ConnectFailure::Dns,
             Self::Refused { .. } => ConnectFailure::Refused,
             Self::Timeout(_) | Self::Tls(TlsFault::Silent(_)) => ConnectFailure::Timeout,
-            Self::NoDescriptor { .. } => ConnectFailure::Other,
+            Self::NoDescriptor { .. } | Self::OnlyLocal(_) => ConnectFailure::Other,
             Self::Tls(_) | Self::StartTlsRefused { .. } | Self::StartTls(_) => ConnectFailure::Tls,
         }
     }
@@ -115,18 +141,29 @@ impl Dialer {
         Self { resolver: Arc::default(), routes: Routes::default(), reachability, planner, clock }
     }
 
-    /// Opens a connection to `target` within `limit`, trying all addresses of its host. On failure, `permit` (the right
-    /// to open one connection) is given back.
+    /// Opens a connection for the proxy's own requests within `limit`, trying all addresses of the host. On failure,
+    /// `permit` (the right to open one connection) is given back.
     pub async fn connect(
         &self,
         target: &Arc<Target>,
         permit: Permit,
         limit: Duration,
     ) -> Result<UpstreamConnection, ConnectError> {
+        self.connect_for(ClientOrigin::Local, target, permit, limit).await
+    }
+
+    /// Like [`Self::connect`], from the address that the clients of `origin` get.
+    pub async fn connect_for(
+        &self,
+        origin: ClientOrigin,
+        target: &Arc<Target>,
+        permit: Permit,
+        limit: Duration,
+    ) -> Result<UpstreamConnection, ConnectError> {
         let deadline = self.clock.now().after(limit);
         let left = || self.clock.now().until(deadline);
-        let addresses = self.addresses_for_client(target, limit).await?;
-        let attempt = |address| self.connect_at(target, address, Handshake::Resumed, deadline, limit);
+        let addresses = usable_by(origin, target, self.addresses_for_client(target, limit).await?)?;
+        let attempt = |address| self.connect_at(target, address, origin, Handshake::Resumed, deadline, limit);
         let errors = match race::first_success(addresses, left(), attempt).await {
             Ok(connection) => return Ok(connection.admitted(permit)),
             Err(errors) => errors,
@@ -192,16 +229,17 @@ impl Dialer {
         &self,
         target: &Arc<Target>,
         address: Arc<Address>,
+        origin: ClientOrigin,
         handshake: Handshake,
         deadline: ProcessTick,
         limit: Duration,
     ) -> Result<UpstreamConnection, ConnectError> {
-        let opened = self.open_at(target, &address, self.clock.now().until(deadline)).await;
-        let transport = opened.map_err(|error| match error {
+        let opened = self.open_at(target, &address, origin, self.clock.now().until(deadline)).await;
+        let opened = opened.map_err(|error| match error {
             ConnectError::Timeout(_) => ConnectError::Timeout(limit),
             other => other,
         })?;
-        self.establish(transport, target, address, handshake, deadline, limit).await
+        self.establish(opened, target, address, handshake, deadline, limit).await
     }
 
     /// Opens a stream to one address of `target`, and sends nothing on it.
@@ -209,17 +247,36 @@ impl Dialer {
         &self,
         target: &Target,
         address: &Address,
+        origin: ClientOrigin,
         limit: Duration,
-    ) -> Result<Transport, ConnectError> {
-        let only = address.socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
-        let opening = self.open(only.as_ref().unwrap_or(&target.endpoint), None, limit);
-        self.recheck_unless_opened(&target.endpoint, opening).await
+    ) -> Result<Opened, ConnectError> {
+        let origin = target.separates_origins_at(address).then_some(origin);
+        let (socket, source) = match origin {
+            Some(ClientOrigin::Remote) => {
+                (Some(address.on_ipv4_loopback().ok_or(OnlyLocal::NoAddress)?), Some(REMOTE_SOURCE.into()))
+            }
+            Some(ClientOrigin::Local) | None => (address.socket, None),
+        };
+        let only = socket.map(|socket| TargetAddress::Address(socket.ip(), socket.port()));
+        let opening = self.open(only.as_ref().unwrap_or(&target.endpoint), source, limit);
+        match (self.recheck_unless_opened(&target.endpoint, opening).await, source) {
+            (Err(ConnectError::Refused { cause, .. }), Some(_)) if cause.kind() == io::ErrorKind::AddrNotAvailable => {
+                Err(OnlyLocal::NoSource.into())
+            }
+            (Ok(Transport::Tcp(stream)), Some(_)) => {
+                // Close without TIME_WAIT. A socket with a chosen source keeps its port for that minute, so about 500
+                // connections a second would use up the ports of the whole host. This cannot fail on a TCP socket.
+                let _ = socket2::SockRef::from(&stream).set_linger(Some(Duration::ZERO));
+                Ok(Opened { transport: Transport::Tcp(stream), origin })
+            }
+            (opened, _) => Ok(Opened { transport: opened?, origin }),
+        }
     }
 
     /// Makes a connection of the stream from [`Self::open_at`], with TLS if `target` uses it.
     pub async fn establish(
         &self,
-        transport: Transport,
+        Opened { transport, origin }: Opened,
         target: &Arc<Target>,
         address: Arc<Address>,
         handshake: Handshake,
@@ -233,7 +290,7 @@ impl Dialer {
             // on a TCP socket.
             let _ = linux_options::set_user_timeout(&socket2::SockRef::from(stream), TCP_USER_TIMEOUT);
         }
-        let mut connection = UpstreamConnection::new(transport, target.clone(), address, self.clock);
+        let mut connection = UpstreamConnection::new(transport, target.clone(), address, origin, self.clock);
         let since_1970 = self.clock.since_1970();
         let Some(tls) = &target.tls else {
             connection.route = Some(self.routes.join(target, &connection.address, &[], since_1970));
@@ -321,6 +378,17 @@ impl Dialer {
             Err(_) => opening.await,
         }
     }
+}
+
+/// Returns those of a server's `addresses` that the clients of `origin` may use.
+pub fn usable_by(
+    origin: ClientOrigin,
+    target: &Target,
+    mut addresses: Vec<Arc<Address>>,
+) -> Result<Vec<Arc<Address>>, ConnectError> {
+    let listed = addresses.len();
+    addresses.retain(|address| target.is_usable_at(address, origin));
+    if addresses.is_empty() && listed > 0 { Err(OnlyLocal::NoAddress.into()) } else { Ok(addresses) }
 }
 
 /// A resumed session shows no certificate, so it would hide one that has expired or is no longer trusted.

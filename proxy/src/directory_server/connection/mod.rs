@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::failover::Tier;
 use bindproxy_core::store::Verdict;
 use bindproxy_core::time::ProcessTick;
@@ -102,6 +103,8 @@ pub struct UpstreamConnection {
     pub(crate) transport: Transport,
     pub(crate) target: Arc<Target>,
     pub(crate) address: Arc<Address>,
+    /// See [`Self::origin`].
+    origin: Option<ClientOrigin>,
     pub(crate) opened: ProcessTick,
     /// The address and certificates that this connection uses. `None` until the TLS handshake has finished.
     pub(crate) route: Option<Arc<Route>>,
@@ -136,13 +139,20 @@ pub struct UpstreamConnection {
 impl UpstreamConnection {
     /// Wraps a new connection. It is anonymous (RFC 4513 section 4), unless the directory logs in the proxy by the
     /// connection itself.
-    pub fn new(transport: Transport, target: Arc<Target>, address: Arc<Address>, clock: Clock) -> Self {
+    fn new(
+        transport: Transport,
+        target: Arc<Target>,
+        address: Arc<Address>,
+        origin: Option<ClientOrigin>,
+        clock: Clock,
+    ) -> Self {
         let bound_as = if target.has_own_identity { BoundAs::Somebody } else { BoundAs::Anonymous };
         Self {
             loops_found: target.state.loop_guard.loops_found(),
             transport,
             target,
             address,
+            origin,
             opened: clock.now(),
             route: None,
             unread: Vec::new(),
@@ -166,11 +176,37 @@ impl UpstreamConnection {
     /// Attaches a permit to a new connection, so that it counts among the connections that serve clients.
     #[must_use]
     pub(crate) fn admitted(mut self, permit: Permit) -> Self {
-        self.target.state.addresses.prefer(&self.address);
+        // Remote clients skip `::1`. Local ones must not follow them, because they may depend on a rule for it.
+        if self.origin != Some(ClientOrigin::Remote) {
+            self.target.state.addresses.prefer(&self.address);
+        }
         self.target.metrics.busy.inc();
         self.address.count_in();
         self.permit = Some(permit);
         self
+    }
+
+    /// Closes the connection, and returns its permit for opening another.
+    pub(crate) fn into_permit(mut self) -> Option<Permit> {
+        self.take_permit()
+    }
+
+    fn take_permit(&mut self) -> Option<Permit> {
+        let permit = self.permit.take()?;
+        self.target.metrics.connections(self.state).dec();
+        self.address.count_out();
+        Some(permit)
+    }
+
+    /// Returns the only kind of client that may use the connection, or `None` if the directory sees no difference.
+    #[inline]
+    pub fn origin(&self) -> Option<ClientOrigin> {
+        self.origin
+    }
+
+    #[inline]
+    pub fn serves(&self, origin: ClientOrigin) -> bool {
+        self.origin.is_none_or(|own| own == origin)
     }
 
     fn note_answer(&mut self) {
@@ -437,7 +473,8 @@ impl UpstreamConnection {
 
     /// Moves the connection out of a place that must keep one, and leaves a closed one there.
     pub(crate) fn take(&mut self) -> Self {
-        let mut closed = Self::new(Transport::Taken, self.target.clone(), self.address.clone(), self.clock);
+        let mut closed =
+            Self::new(Transport::Taken, self.target.clone(), self.address.clone(), self.origin, self.clock);
         closed.taint();
         closed.slot = self.slot.take();
         std::mem::replace(self, closed)
@@ -536,9 +573,6 @@ fn renumbered(request: &[u8], message_id: u32) -> Cow<'static, [u8]> {
 
 impl Drop for UpstreamConnection {
     fn drop(&mut self) {
-        if self.permit.is_some() {
-            self.target.metrics.connections(self.state).dec();
-            self.address.count_out();
-        }
+        self.take_permit();
     }
 }

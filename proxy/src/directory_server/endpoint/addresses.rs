@@ -1,7 +1,7 @@
 //! The addresses of one server. A name such as `corp.example` resolves to all its domain controllers, so each address
 //! has a health of its own.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
@@ -56,7 +56,11 @@ pub struct SuspiciousBind {
 }
 
 #[derive(Debug, Default)]
-pub struct Addresses(Mutex<Known>);
+pub struct Addresses {
+    known: Mutex<Known>,
+    /// True if a listed address [is local](Address::is_local). Requests read it without the lock.
+    has_local: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct Known {
@@ -71,10 +75,20 @@ struct Known {
 }
 
 impl Address {
-    /// Returns true for a loopback address or a unix socket.
+    /// Returns true for a loopback address or a unix socket. A connection to `0.0.0.0` or `::` leads to loopback too.
     #[inline]
     pub fn is_local(&self) -> bool {
-        self.socket.is_none_or(|socket| socket.ip().to_canonical().is_loopback())
+        self.socket.map(|socket| socket.ip().to_canonical()).is_none_or(|ip| ip.is_loopback() || ip.is_unspecified())
+    }
+
+    /// Returns this address if it is on IPv4 loopback, where a connection can have more than one source address.
+    pub(in crate::directory_server) fn on_ipv4_loopback(&self) -> Option<SocketAddr> {
+        let socket = self.socket?;
+        match socket.ip().to_canonical() {
+            IpAddr::V4(ip) if ip.is_loopback() => Some((ip, socket.port()).into()),
+            IpAddr::V4(ip) if ip.is_unspecified() => Some((Ipv4Addr::LOCALHOST, socket.port()).into()),
+            IpAddr::V4(_) | IpAddr::V6(_) => None,
+        }
     }
 
     fn new(socket: Option<SocketAddr>) -> Arc<Self> {
@@ -165,13 +179,14 @@ impl Address {
 }
 
 impl Addresses {
+    #[inline]
     pub fn has_local(&self) -> bool {
-        self.0.lock().listed.iter().any(|address| address.is_local())
+        self.has_local.load(Ordering::Relaxed)
     }
 
     /// Takes the result of a lookup, and returns its addresses, the best first.
     pub fn in_order(&self, found: &[Option<SocketAddr>]) -> Vec<Arc<Address>> {
-        let Known { listed, former, is_name_gone, preferred } = &mut *self.0.lock();
+        let Known { listed, former, is_name_gone, preferred } = &mut *self.known.lock();
         *is_name_gone = false;
         former.append(listed);
         for socket in found {
@@ -181,6 +196,7 @@ impl Addresses {
             }
         }
         former.retain(|address| address.has_connections());
+        self.has_local.store(listed.iter().any(|address| address.is_local()), Ordering::Relaxed);
         let mut order = listed.clone();
         order.sort_by_cached_key(|address| address.plan().rank(address.socket == *preferred));
         order
@@ -188,34 +204,34 @@ impl Addresses {
 
     /// Returns the addresses from the last DNS lookup, unless DNS has since said that the host name does not exist.
     pub fn last_answer(&self) -> Vec<Option<SocketAddr>> {
-        let known = self.0.lock();
+        let known = self.known.lock();
         known.listed.iter().filter(|_| !known.is_name_gone).map(|address| address.socket).collect()
     }
 
     pub fn forget_last_answer(&self) {
-        self.0.lock().is_name_gone = true;
+        self.known.lock().is_name_gone = true;
     }
 
     pub(in crate::directory_server) fn is_resolvable(&self) -> bool {
-        !self.0.lock().is_name_gone
+        !self.known.lock().is_name_gone
     }
 
     pub fn prefer(&self, address: &Address) {
-        self.0.lock().preferred = address.socket;
+        self.known.lock().preferred = address.socket;
     }
 
     pub fn listed(&self) -> Vec<Arc<Address>> {
-        self.0.lock().listed.clone()
+        self.known.lock().listed.clone()
     }
 
     pub fn all(&self) -> Vec<Arc<Address>> {
-        let known = self.0.lock();
+        let known = self.known.lock();
         [&known.listed[..], &known.former].concat()
     }
 
     /// Like [`Self::all`], with whether the last DNS lookup has listed each.
     pub(in crate::directory_server) fn with_listing(&self) -> Vec<(Arc<Address>, bool)> {
-        let known = self.0.lock();
+        let known = self.known.lock();
         let all = known.listed.iter().map(|it| (it, true)).chain(known.former.iter().map(|it| (it, false)));
         all.map(|(address, is_listed)| (address.clone(), is_listed)).collect()
     }
@@ -227,7 +243,7 @@ impl Addresses {
     /// Takes over `former`, an address from the previous configuration, with its health and its connections. Returns
     /// false if this server has no such address.
     pub(super) fn adopt(&self, former: &Arc<Address>) -> bool {
-        let mut known = self.0.lock();
+        let mut known = self.known.lock();
         let same = known.listed.iter_mut().find(|address| address.socket == former.socket);
         same.map(|address| *address = former.clone()).is_some()
     }

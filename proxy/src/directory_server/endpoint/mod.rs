@@ -26,9 +26,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::Guard;
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::failover::{ServerPlan, ShownState};
 use bindproxy_status::UpstreamReason;
 
+use self::addresses::Address;
 use self::answer_watch::AnswerWatch;
 pub use self::location::{TargetAddress, TargetTls};
 use self::own_identity::OwnIdentityProofs;
@@ -52,6 +54,8 @@ pub struct Target {
     /// socket), which SASL EXTERNAL would lend to any client.
     pub has_own_identity: bool,
     pub own_identity: OwnIdentityProofs,
+    /// `insecureAllowAnonymous`: remote clients use the same connections as local ones.
+    pub mixes_origins: bool,
     /// Set once the server has answered with these settings, so that they are not to blame for a later failure.
     pub has_answered: AtomicBool,
     /// The problems that this server's bind responses have shown with these settings.
@@ -65,6 +69,22 @@ impl Target {
     #[inline]
     pub fn plan(&self) -> Guard<Arc<ServerPlan>> {
         self.state.plan.load()
+    }
+
+    /// Returns true if local and remote clients need different connections to one of the server's addresses.
+    #[inline]
+    pub fn separates_origins(&self) -> bool {
+        !self.mixes_origins && self.state.addresses.has_local()
+    }
+
+    #[inline]
+    pub fn separates_origins_at(&self, address: &Address) -> bool {
+        !self.mixes_origins && address.is_local()
+    }
+
+    /// Returns false for remote clients at a unix socket or `::1`, where they would look like local ones.
+    pub fn is_usable_at(&self, address: &Address, origin: ClientOrigin) -> bool {
+        origin == ClientOrigin::Local || !self.separates_origins_at(address) || address.on_ipv4_loopback().is_some()
     }
 
     /// Returns true if its connections begin with TLS.

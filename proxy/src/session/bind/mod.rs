@@ -126,7 +126,8 @@ impl<'a> BindExchange<'a> {
     /// Gives the client the directory's answer.
     async fn pass_answer(&mut self, answer: Answer) {
         let has_logged_in = matches!(self.session.link.login(), Login::Bound(_));
-        let membership = has_logged_in.then(|| self.session.worker.groups.admit(self.request, answer.serial)).flatten();
+        let (groups, origin) = (&self.session.worker.groups, self.session.link.origin());
+        let membership = has_logged_in.then(|| groups.admit(self.request, origin, answer.serial)).flatten();
         // The result is ignored, because keeping the connection can fail only after a SASL or NTLM bind.
         let _ = self.session.link.keep_or_detach(&self.session.worker, &self.session.operations, membership).await;
         self.session.client.queue().extend_from_slice(&answer.message);

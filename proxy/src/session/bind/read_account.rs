@@ -146,7 +146,8 @@ impl BindExchange<'_> {
     /// The session's connection still has the client's last login, so a read on it would first need another round trip
     /// to bind as the service account.
     fn leave_slower_connection(&mut self) {
-        if matches!(self.session.link.attached(), Some(Attachment::Own(own, _)) if self.session.worker.pool.reads_faster_than(own))
+        if let Some(Attachment::Own(own, _)) = self.session.link.attached()
+            && self.session.worker.pool.reads_faster_than(own, self.session.link.origin())
         {
             self.session.prepare_to_wait();
         }
@@ -162,7 +163,7 @@ impl BindExchange<'_> {
         failed_probe: Option<FailedProbe>,
     ) -> Result<(Arc<str>, ProbedRead), Unanswered> {
         let bind = self.request;
-        let deadline = self.deadline;
+        let (deadline, origin) = (self.deadline, self.session.link.origin());
         let (worker, is_dedicated) = (self.session.worker.clone(), self.session.link.is_dedicated());
         let is_other = |own: &ExclusiveConnection| refused_at.is_some_and(|it| !Arc::ptr_eq(it, own.address()));
         let read_on = async |own: &mut OwnConnection<'_>, client: &Transport| {
@@ -180,7 +181,7 @@ impl BindExchange<'_> {
             }
         };
         let read_elsewhere = async |target: &Arc<Target>, client: &Transport| {
-            let Some(mut other) = worker.pool.checkout_for_reading(target, limit).await else {
+            let Some(mut other) = worker.pool.checkout_for_reading(target, origin, limit).await else {
                 return Ok(Err(ReadError::Busy));
             };
             let read = if is_other(&other) {
@@ -219,7 +220,7 @@ impl BindExchange<'_> {
             return Ok((server, read_elsewhere(attached.target(), &self.session.client.transport).await));
         }
         if refused_at.is_none() {
-            worker.pool.replace_reader(&attached);
+            worker.pool.replace_reader(&attached, origin);
         }
         let read = read_on(&mut attached, &self.session.client.transport).await;
         // Report a failed read like a failed bind. The soft lockout sends no bind after it, so a broken server would

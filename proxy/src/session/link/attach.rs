@@ -87,7 +87,7 @@ impl UpstreamLink {
         self.detach(&worker.pool, operations);
         self.is_just_attached = true;
         if let Some(dedicated) = &mut self.dedicated {
-            self.attached = Some(dedicated.attach(worker, Need::Anonymous).await?);
+            self.attached = Some(dedicated.attach(worker, Need::Anonymous, self.origin).await?);
             return Ok(());
         }
         let mut attached = self.checkout_anonymous(worker, request, peek, class).await?;
@@ -95,8 +95,8 @@ impl UpstreamLink {
             && !worker.pool.is_ready_for(own, peek.message_id).await
         {
             drop(attached);
-            let unused = Box::pin(worker.pool.checkout(Need::Unused, self.last_server.as_deref())).await?;
-            attached = Attachment::Own(unused, Some(worker.groups.anonymous_membership()));
+            let unused = Box::pin(worker.pool.checkout(Need::Unused, self.origin, self.last_server.as_deref())).await?;
+            attached = Attachment::Own(unused, Some(worker.groups.anonymous_membership(self.origin)));
         }
         self.attached = Some(attached);
         Ok(())
@@ -112,7 +112,7 @@ impl UpstreamLink {
         let last = self.last_server.as_deref();
         match class {
             Class::Shared if self.shares_anonymously(worker, request, peek) => {
-                return worker.groups.attach_anonymous(last).await;
+                return worker.groups.attach_anonymous(self.origin, last).await;
             }
             // Only one client at a time can run a paged search on a shared connection. An attacker without an account
             // could occupy that slot and keep other clients waiting, so an anonymous client's paged search gets a
@@ -123,7 +123,8 @@ impl UpstreamLink {
         let extended = extended::parse_request(request, peek);
         // Active Directory accepts its fast bind mode only on a connection that has had no successful bind.
         let need = if extended.is_ok_and(|it| it.oid == oid::FAST_BIND) { Need::Unused } else { Need::Anonymous };
-        Ok(Attachment::Own(worker.pool.checkout(need, last).await?, Some(worker.groups.anonymous_membership())))
+        let own = worker.pool.checkout(need, self.origin, last).await?;
+        Ok(Attachment::Own(own, Some(worker.groups.anonymous_membership(self.origin))))
     }
 
     /// Finds a connection for a logged-in session among those that it shares with other sessions of the same identity.

@@ -23,8 +23,8 @@ impl UpstreamLink {
     /// Attaches an upstream connection for a bind, when the session has no connection.
     pub async fn attach_for_bind(&mut self, worker: &Worker, need: Need) -> Result<(), CheckoutError> {
         self.attached = Some(match &mut self.dedicated {
-            Some(dedicated) => dedicated.attach(worker, need).await?,
-            None => Attachment::Own(worker.pool.checkout(need, self.last_server.as_deref()).await?, None),
+            Some(dedicated) => dedicated.attach(worker, need, self.origin).await?,
+            None => Attachment::Own(worker.pool.checkout(need, self.origin, self.last_server.as_deref()).await?, None),
         });
         Ok(())
     }
@@ -34,10 +34,13 @@ impl UpstreamLink {
     /// or if the session already has its dedicated connection.
     pub async fn attach_avoiding(&mut self, pool: &Pool, avoided: &Arc<Address>, need: Need) {
         match &mut self.dedicated {
-            None => self.attached = pool.checkout_avoiding(avoided, need).await.map(|own| Attachment::Own(own, None)),
+            None => {
+                self.attached =
+                    pool.checkout_avoiding(avoided, need, self.origin).await.map(|own| Attachment::Own(own, None))
+            }
             Some(dedicated) if dedicated.is_opened() => {}
             Some(dedicated) => {
-                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name())).await {
+                if let Some(own) = pool.checkout_avoiding(avoided, Need::Dedicated(need.name()), self.origin).await {
                     dedicated.park(own);
                 }
             }
@@ -61,7 +64,7 @@ impl UpstreamLink {
 
     /// Moves the connection, on which a bind awaits its answer, to the link of another session.
     pub fn hand_over_bind(&mut self, other: &mut Self) {
-        other.attached = self.attached.take();
+        (other.origin, other.attached) = (self.origin, self.attached.take());
         self.last_server = None;
     }
 

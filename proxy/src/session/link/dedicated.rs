@@ -4,6 +4,8 @@
 //! Logins work there only if the gateway sees the client's binds and no others. So the session ends with its
 //! connection, and never gets a second one.
 
+use bindproxy_core::client_origin::ClientOrigin;
+
 use super::UpstreamLink;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::net::stream::Liveness;
@@ -38,9 +40,14 @@ impl Dedicated {
     }
 
     /// Returns the session's dedicated upstream connection, prepared for the purpose that `need` states.
-    pub(super) async fn attach(&mut self, worker: &Worker, need: Need) -> Result<Attachment, CheckoutError> {
+    pub(super) async fn attach(
+        &mut self,
+        worker: &Worker,
+        need: Need,
+        origin: ClientOrigin,
+    ) -> Result<Attachment, CheckoutError> {
         if !self.is_opened() {
-            self.park(worker.pool.checkout(Need::Dedicated(need.name()), None).await?);
+            self.park(worker.pool.checkout(Need::Dedicated(need.name()), origin, None).await?);
         }
         let ConnectionState::Parked(mut own) = std::mem::replace(&mut self.connection, ConnectionState::Attached)
         else {

@@ -18,6 +18,8 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 pub use self::attach::AttachError;
+use bindproxy_core::client_origin::ClientOrigin;
+
 use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
@@ -27,6 +29,8 @@ use crate::upstream::attachment::Attachment;
 
 /// A client's identity at the directory, its upstream connection, and the state that ties it to that connection.
 pub struct UpstreamLink {
+    /// Decides which connections the session can get.
+    origin: ClientOrigin,
     login: Login,
     /// The upstream connection that the session uses now: one of its own, or those that it shares with other sessions.
     attached: Option<Attachment>,
@@ -51,8 +55,9 @@ pub struct UpstreamLink {
 impl UpstreamLink {
     /// Creates the link of an anonymous session that has no connection yet.
     #[inline]
-    pub fn new(reuses_connections: bool) -> Self {
+    pub fn new(origin: ClientOrigin, reuses_connections: bool) -> Self {
         Self {
+            origin,
             login: Login::Anonymous,
             attached: None,
             dedicated: (!reuses_connections).then(Box::default),
@@ -63,6 +68,11 @@ impl UpstreamLink {
             has_written: false,
             client_has_bound: Cell::new(false),
         }
+    }
+
+    #[inline]
+    pub fn origin(&self) -> ClientOrigin {
+        self.origin
     }
 
     #[inline]

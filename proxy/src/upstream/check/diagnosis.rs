@@ -56,7 +56,7 @@ pub fn silence(limit: Duration) -> Fault {
 
 fn reason_of_connection(error: &ConnectError) -> Option<UpstreamReason> {
     let reason = match error {
-        ConnectError::NoDescriptor { .. } => return None,
+        ConnectError::NoDescriptor { .. } | ConnectError::OnlyLocal(_) => return None,
         ConnectError::Resolve(_) => UpstreamReason::DNSFailed,
         ConnectError::Refused { .. } | ConnectError::Tls(TlsFault::Closed) => UpstreamReason::ConnectFailed,
         ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent(_)) => UpstreamReason::ConnectTimeout,
@@ -120,7 +120,7 @@ fn remedy_of(target: &Target, error: &CheckError) -> Option<String> {
             }
             // The DNS server has to be repaired, so there is no configuration change to suggest.
             ConnectError::Resolve(ResolveError::Timeout { .. }) => return None,
-            ConnectError::NoDescriptor { .. } => return None,
+            ConnectError::NoDescriptor { .. } | ConnectError::OnlyLocal(_) => return None,
             ConnectError::Refused { .. } => match &target.endpoint {
                 TargetAddress::Listed { .. } => "correct port or the record in DNS, or start the server".to_owned(),
                 TargetAddress::Socket(_) => "correct socket, or start the server".to_owned(),
@@ -216,6 +216,7 @@ mod tests {
             tls: None,
             upstream: "dc1".into(),
             has_own_identity: false,
+            mixes_origins: false,
             own_identity: OwnIdentityProofs::default(),
             has_answered: false.into(),
             answers: AnswerWatch::default(),

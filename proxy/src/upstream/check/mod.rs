@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bindproxy_core::account::policy_discovery;
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 
@@ -21,7 +22,7 @@ use super::targets::Targets;
 use crate::codec::search::{Entry, Filter, Scope, Search};
 use crate::codec::{build, code, oid};
 use crate::config::HealthCheck;
-use crate::directory_server::connection::connect::{ConnectError, Dialer, Handshake};
+use crate::directory_server::connection::connect::{ConnectError, Dialer, Handshake, usable_by};
 use crate::directory_server::connection::implicit_login::{self, Ending, FirstUse, OwnIdentityError};
 use crate::directory_server::connection::{ExchangeError, UpstreamConnection, race};
 use crate::directory_server::endpoint::Target;
@@ -73,7 +74,7 @@ impl CheckError {
     /// against the server.
     fn failure(&self) -> Option<ReachFailure> {
         Some(match self {
-            Self::Connect(ConnectError::NoDescriptor { .. }) => return None,
+            Self::Connect(ConnectError::NoDescriptor { .. } | ConnectError::OnlyLocal(_)) => return None,
             Self::Connect(ConnectError::Timeout(_) | ConnectError::Tls(TlsFault::Silent(_)))
             | Self::Exchange(ExchangeError::Timeout(_)) => ReachFailure::Timeout,
             Self::Connect(ConnectError::Tls(TlsFault::Closed)) => ReachFailure::Other,
@@ -183,7 +184,7 @@ async fn read_root_at(
     limit: Duration,
 ) -> Result<(UpstreamConnection, Option<Entry>), CheckError> {
     let deadline = dialer.clock.now().after(limit);
-    let connection = dialer.connect_at(target, address, Handshake::Full, deadline, limit).await?;
+    let connection = dialer.connect_at(target, address, ClientOrigin::Local, Handshake::Full, deadline, limit).await?;
     read_root_on(dialer, connection, mark, first_use, limit).await
 }
 
@@ -220,13 +221,15 @@ async fn replace(
     limit: Duration,
 ) -> Result<UpstreamConnection, ConnectError> {
     let (target, address) = (connection.target.clone(), connection.address.clone());
+    let (origin, deadline) = (connection.origin().unwrap_or(ClientOrigin::Local), dialer.clock.now().after(limit));
     drop(connection);
-    Box::pin(dialer.connect_at(&target, address, Handshake::Resumed, dialer.clock.now().after(limit), limit)).await
+    Box::pin(dialer.connect_at(&target, address, origin, Handshake::Resumed, deadline, limit)).await
 }
 
 /// The caller's requirements for a new connection.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectOptions {
+    pub origin: ClientOrigin,
     pub first_use: FirstUse,
     /// True if the server must answer a read of the rootDSE first, because an idle connection to it has just been
     /// silent.
@@ -283,8 +286,10 @@ pub async fn connect_to_one_of(
     let deadline = dialer.clock.now().after(limit);
     let left = || dialer.clock.now().until(deadline);
     let policy = &targets.policy.health_check;
+    let addresses = usable_by(options.origin, target, addresses)?;
     let open = async |address: &Arc<Address>| {
-        let mut connection = dialer.connect_at(target, address.clone(), Handshake::Resumed, deadline, limit).await?;
+        let mut connection =
+            dialer.connect_at(target, address.clone(), options.origin, Handshake::Resumed, deadline, limit).await?;
         let is_new_address =
             (policy.enabled || target.has_own_identity) && !target.state.loop_guard.has_answered_from(address.socket);
         let needs_proof =

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::failover::{Observation, Observer, Reach, ReachFailure, Tier};
 use bindproxy_help_desk::words::rfc3339;
 use futures_util::StreamExt as _;
@@ -203,14 +204,14 @@ impl Round {
         }
         let limit = self.targets.connection_wait();
         let give_up_at = dialer.clock.now().after(limit);
-        let transport = loop {
-            match dialer.open_at(target, address, CONNECT_RESTART).await {
+        let opened = loop {
+            match dialer.open_at(target, address, ClientOrigin::Local, CONNECT_RESTART).await {
                 Err(ConnectError::Timeout(_)) if dialer.clock.now() < give_up_at => {}
                 opened => break opened?,
             }
         };
         let deadline = dialer.clock.now().after(limit);
-        let connection = dialer.establish(transport, target, address.clone(), Handshake::Full, deadline, limit).await?;
+        let connection = dialer.establish(opened, target, address.clone(), Handshake::Full, deadline, limit).await?;
         check::read_root_on(dialer, connection, mark, first_use, limit).await
     }
 

@@ -141,6 +141,7 @@ impl Endpoints {
             hash: UpstreamHash::of(name),
             has_own_identity: self.configured.has_own_identity(),
             own_identity: OwnIdentityProofs::default(),
+            mixes_origins: self.configured.insecure_allow_anonymous,
             has_answered: false.into(),
             answers: AnswerWatch::default(),
             endpoint,

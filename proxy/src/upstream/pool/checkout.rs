@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::time::ProcessTick;
 use tokio::sync::SemaphorePermit;
 
@@ -55,6 +56,7 @@ impl Pool {
         &self,
         target: &Arc<Target>,
         need: Need,
+        origin: ClientOrigin,
         slot: Option<SessionSlot>,
         queue_timeout: Duration,
         timeouts: ConnectTimeouts,
@@ -65,9 +67,9 @@ impl Pool {
         let is_probed_later = |idle: &_| matches!(need, Need::Read(_)) && self.probes_with_read(idle);
         // Try an idle connection first. If it cannot be made anonymous because the directory rejects anonymous binds, a
         // new connection still works.
-        if let Some(mut idle) = self.take_idle(target, need, self.now())
+        if let Some(mut idle) = self.take_idle(target, need, origin, self.now())
             && (is_probed_later(&idle) || self.passes_probe(&mut idle, timeouts.head_start, &mut silent).await)
-            && let Some(mut connection) = self.prepared(idle, need, left()).await
+            && let Some(mut connection) = self.prepared(idle, need, origin, left()).await
         {
             connection.slot = slot;
             return Ok(connection);
@@ -77,11 +79,11 @@ impl Pool {
             let granted = match target.state.capacity.permits.try_take() {
                 Some(permit) => Granted::Permit(permit),
                 None if self.close_one_idle(&target.name) => continue,
-                None => Box::pin(self.wait(target, queue_timeout.min(left()))).await?,
+                None => Box::pin(self.wait(target, origin, queue_timeout.min(left()))).await?,
             };
             match granted {
                 Granted::Permit(permit) => {
-                    let options = ConnectOptions { needs_probe: silent.is_some(), ..need.connect_options() };
+                    let options = ConnectOptions { needs_probe: silent.is_some(), ..need.connect_options(origin) };
                     break Box::pin(self.open(target, permit, options, timeouts)).await?;
                 }
                 // This request needs a new connection. Closing the used one that the pool has granted makes room for
@@ -101,7 +103,7 @@ impl Pool {
             target.state.observe_idle_close(idle, self.now());
         }
         connection.is_dedicated = is_dedicated;
-        let mut connection = self.prepared(connection, need, left()).await.ok_or(Failure::Unreachable)?;
+        let mut connection = self.prepared(connection, need, origin, left()).await.ok_or(Failure::Unreachable)?;
         connection.slot = slot;
         Ok(connection)
     }
@@ -227,7 +229,7 @@ impl Pool {
     }
 
     /// Waits in the queue of `target` for a connection, and closes the oldest overdue bind if none becomes free.
-    async fn wait(&self, target: &Arc<Target>, limit: Duration) -> Result<Granted, Failure> {
+    async fn wait(&self, target: &Arc<Target>, origin: ClientOrigin, limit: Duration) -> Result<Granted, Failure> {
         if limit.is_zero() {
             return Err(Failure::Full);
         }
@@ -249,21 +251,31 @@ impl Pool {
             granted = tokio::time::timeout(limit, place.granted) => granted,
             never = make_room => never,
         };
-        match granted {
-            Ok(Ok(Grant::Permit(permit))) => Ok(Granted::Permit(permit)),
-            Ok(Ok(Grant::SetAside)) => claim.take().map(Granted::Connection).ok_or(Failure::Unreachable),
-            Ok(Err(_)) => Err(Failure::Unreachable),
+        let connection = match granted {
+            Ok(Ok(Grant::Permit(permit))) => return Ok(Granted::Permit(permit)),
+            Ok(Ok(Grant::SetAside)) => claim.take().ok_or(Failure::Unreachable)?,
+            Ok(Err(_)) => return Err(Failure::Unreachable),
             // A connection may have been set aside between the deadline and this line.
-            Err(_) => claim.take().map(Granted::Connection).ok_or(Failure::Full),
+            Err(_) => claim.take().ok_or(Failure::Full)?,
+        };
+        if connection.serves(origin) {
+            return Ok(Granted::Connection(connection));
         }
+        // Keep the permit. It would otherwise go to the next in the queue, and this session would lose its place.
+        connection.into_permit().map(Granted::Permit).ok_or(Failure::Full)
     }
 
+    /// Every connection that has served another session passes here before it is checked out.
     async fn prepared(
         &self,
         mut connection: UpstreamConnection,
         need: Need,
+        origin: ClientOrigin,
         limit: Duration,
     ) -> Option<UpstreamConnection> {
+        if !connection.serves(origin) {
+            return None;
+        }
         if need.is_met_by(&connection) {
             return Some(connection);
         }
@@ -315,7 +327,7 @@ mod tests {
     #[test]
     fn the_checkout_future_does_not_include_the_state_for_opening_a_connection() {
         let checkout = size_of_result(|(pool, target, need, timeouts)| {
-            Pool::checkout_at(pool, target, need, None, Duration::ZERO, timeouts)
+            Pool::checkout_at(pool, target, need, ClientOrigin::Local, None, Duration::ZERO, timeouts)
         });
         let opening = size_of_result(|(pool, target, permit, options, timeouts)| {
             Pool::open(pool, target, permit, options, timeouts)

@@ -13,6 +13,8 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
+
 use super::checkout::ConnectTimeouts;
 use super::{Failure, Need, Pool, SLOT_RETURN_WAIT};
 use crate::directory_server::connection::UpstreamConnection;
@@ -39,13 +41,14 @@ impl Pool {
         &self,
         servers: &'s [RankedTarget],
         need: Need,
+        origin: ClientOrigin,
         queue_timeout: Duration,
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Vec<&'s Arc<Target>>> {
         // Do not queue at a full server while another may have room. If none has, the caller queues at the first.
         let queue_timeout = if servers.len() > 1 { SLOT_RETURN_WAIT } else { queue_timeout };
         let attempt = |server: &'s RankedTarget| {
-            let checkout = Box::pin(self.checkout_with_slot(&server.0, need, queue_timeout, timeouts));
+            let checkout = Box::pin(self.checkout_with_slot(&server.0, need, origin, queue_timeout, timeouts));
             Attempt { server, checkout, is_overdue: false }
         };
         let mut tried = 0;
@@ -127,12 +130,13 @@ impl Pool {
         &self,
         target: &Arc<Target>,
         need: Need,
+        origin: ClientOrigin,
         queue_timeout: Duration,
         timeouts: ConnectTimeouts,
     ) -> Result<UpstreamConnection, Failure> {
         match self.slot_soon(target, need.slot_kind()).await {
             None if need.name().is_none() || matches!(need, Need::Dedicated(_)) => Err(Failure::Full),
-            slot => self.checkout_at(target, need, slot, queue_timeout, timeouts).await,
+            slot => self.checkout_at(target, need, origin, slot, queue_timeout, timeouts).await,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::time::ProcessTick;
 
 use super::{Need, Pool};
@@ -170,15 +171,23 @@ impl Pool {
         drop(all);
     }
 
-    pub(super) fn take_idle(&self, target: &Arc<Target>, need: Need, now: ProcessTick) -> Option<UpstreamConnection> {
+    pub(super) fn take_idle(
+        &self,
+        target: &Arc<Target>,
+        need: Need,
+        origin: ClientOrigin,
+        now: ProcessTick,
+    ) -> Option<UpstreamConnection> {
         self.take_chosen(target, now, |idle| {
             let best = match need {
-                Need::SimpleBind(_) => self.best_slow_for_bind(idle, now),
-                Need::Read(_) => self.freshest_slow(idle, true),
+                Need::SimpleBind(_) => self.best_slow_for_bind(idle, origin, now),
+                Need::Read(_) => self.freshest_slow(idle, origin, true),
                 Need::SecondTry(_) | Need::Unused | Need::Dedicated(_) => return None,
-                Need::OpaqueBind | Need::Anonymous => idle.iter().rposition(UpstreamConnection::is_anonymous),
+                Need::OpaqueBind | Need::Anonymous => {
+                    idle.iter().rposition(|it| it.serves(origin) && it.is_anonymous())
+                }
             };
-            best.or(idle.len().checked_sub(1))
+            best.or_else(|| idle.iter().rposition(|it| it.serves(origin)))
         })
     }
 

@@ -17,6 +17,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::time::ProcessTick;
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
@@ -75,12 +76,12 @@ impl Need {
         }
     }
 
-    fn connect_options(self) -> ConnectOptions {
+    fn connect_options(self, origin: ClientOrigin) -> ConnectOptions {
         let first_use = match self {
             Self::SimpleBind(_) | Self::Read(_) | Self::SecondTry(_) | Self::Dedicated(_) => FirstUse::Bind,
             Self::OpaqueBind | Self::Anonymous | Self::Unused => FirstUse::Anonymous,
         };
-        ConnectOptions { first_use, needs_probe: false }
+        ConnectOptions { origin, first_use, needs_probe: false }
     }
 
     fn is_met_by(self, connection: &UpstreamConnection) -> bool {
@@ -193,18 +194,20 @@ impl Pool {
     pub async fn checkout(
         &self,
         need: Need,
+        origin: ClientOrigin,
         last: Option<&TargetState>,
     ) -> Result<Box<ExclusiveConnection>, CheckoutError> {
-        self.find(need, last).await.map(ExclusiveConnection::new)
+        self.find(need, origin, last).await.map(ExclusiveConnection::new)
     }
 
     /// Checks out a connection to `target` on which an account can be read, within `limit`.
     pub async fn checkout_for_reading(
         &self,
         target: &Arc<Target>,
+        origin: ClientOrigin,
         limit: Duration,
     ) -> Option<Box<ExclusiveConnection>> {
-        let checkout = self.checkout_at(target, Need::Read(None), None, limit, self.timeouts(limit));
+        let checkout = self.checkout_at(target, Need::Read(None), origin, None, limit, self.timeouts(limit));
         tokio::time::timeout(limit, checkout).await.ok()?.ok().map(ExclusiveConnection::new)
     }
 
@@ -219,12 +222,13 @@ impl Pool {
     pub(super) async fn find(
         &self,
         need: Need,
+        origin: ClientOrigin,
         last: Option<&TargetState>,
     ) -> Result<UpstreamConnection, CheckoutError> {
         let began = self.now();
         let mut attempt_began = began;
         loop {
-            match self.try_servers(need, last, attempt_began).await {
+            match self.try_servers(need, origin, last, attempt_began).await {
                 Err(CheckoutError::Unavailable) => {}
                 found => return found,
             }
@@ -240,6 +244,7 @@ impl Pool {
     async fn try_servers(
         &self,
         need: Need,
+        origin: ClientOrigin,
         last: Option<&TargetState>,
         now: ProcessTick,
     ) -> Result<UpstreamConnection, CheckoutError> {
@@ -265,7 +270,7 @@ impl Pool {
             head_start: connect_timeout / u32::try_from(best).unwrap_or(u32::MAX).clamp(1, MAX_HEAD_STARTS),
             deadline: now.after(current.connection_wait()),
         };
-        let full = match self.first_to_connect(&servers, need, connect_timeout, timeouts).await {
+        let full = match self.first_to_connect(&servers, need, origin, connect_timeout, timeouts).await {
             Ok(connection) => return Ok(connection),
             Err(full) => full,
         };
@@ -276,17 +281,17 @@ impl Pool {
                 // The client may not keep such a connection, but many clients only want to check a password, and they
                 // must not fail because others stay connected.
                 for target in &full {
-                    if let Ok(connection) = self.checkout_at(target, need, None, Duration::ZERO, timeouts).await
+                    if let Ok(connection) = self.checkout_at(target, need, origin, None, Duration::ZERO, timeouts).await
                         && !failover::is_skipped(&connection)
                     {
                         return Ok(connection);
                     }
                 }
-                self.checkout_at(first, need, None, left(), timeouts).await
+                self.checkout_at(first, need, origin, None, left(), timeouts).await
             }
             Need::Anonymous | Need::Unused | Need::Dedicated(_) => {
                 match self.slot(first, need.slot_kind(), left()).await {
-                    Some(slot) => self.checkout_at(first, need, Some(slot), left(), timeouts).await,
+                    Some(slot) => self.checkout_at(first, need, origin, Some(slot), left(), timeouts).await,
                     None => Err(Failure::Full),
                 }
             }

@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::time::ProcessTick;
 
 use super::{Need, Pool};
@@ -14,6 +15,7 @@ use crate::directory_server::connection::UpstreamConnection;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
 use crate::directory_server::endpoint::{Target, idle_limit};
 use crate::service_account::ServiceAccount;
+use crate::upstream::targets::Targets;
 
 /// A worker replaces each service account connection that an account read uses up, until it has this many idle ones at
 /// the server.
@@ -26,12 +28,17 @@ const SPARES_OF_PROCESS: RangeInclusive<usize> = 8..=32;
 impl Pool {
     /// Returns the index of the most recently active idle connection to a slow server. The parameter selects
     /// connections that can read accounts, or those that cannot.
-    pub(super) fn freshest_slow(&self, idle: &[UpstreamConnection], can_read: bool) -> Option<usize> {
+    pub(super) fn freshest_slow(
+        &self,
+        idle: &[UpstreamConnection],
+        origin: ClientOrigin,
+        can_read: bool,
+    ) -> Option<usize> {
         if !idle.last()?.address.distance.has_slow_logins() {
             return None;
         }
         let service_account = self.routing.borrow_targets().service_account.as_ref()?.id();
-        freshest(idle, self.now(), |_, connection| connection.can_read(service_account) == can_read)
+        freshest(idle, self.now(), |_, it| it.serves(origin) && it.can_read(service_account) == can_read)
     }
 
     /// Returns the index of the best idle connection to a slow server for a bind that is not preceded by an account
@@ -40,33 +47,40 @@ impl Pool {
     /// The function avoids the service account's connections, because the bind would end their login. It takes one of
     /// them only if every other connection would need a probe first, which costs the client a round trip. That happens
     /// after some mistyped passwords, when only the connections that reread those accounts have answered recently.
-    pub(super) fn best_slow_for_bind(&self, idle: &[UpstreamConnection], now: ProcessTick) -> Option<usize> {
+    pub(super) fn best_slow_for_bind(
+        &self,
+        idle: &[UpstreamConnection],
+        origin: ClientOrigin,
+        now: ProcessTick,
+    ) -> Option<usize> {
         let is_ready = |place: &usize| !idle[*place].needs_idle_probe(now);
-        let other = self.freshest_slow(idle, false);
-        other.filter(is_ready).or_else(|| self.freshest_slow(idle, true).filter(is_ready)).or(other)
+        let other = self.freshest_slow(idle, origin, false);
+        other.filter(is_ready).or_else(|| self.freshest_slow(idle, origin, true).filter(is_ready)).or(other)
     }
 
     /// Returns true if an account read would be faster on a connection of the pool than on this one.
-    pub fn reads_faster_than(&self, own: &ExclusiveConnection) -> bool {
+    pub fn reads_faster_than(&self, own: &ExclusiveConnection, origin: ClientOrigin) -> bool {
         let Some(service_account) =
             self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
         else {
             return false;
         };
-        !own.connection.can_read(service_account.id()) && self.idle_readers(own.target(), &service_account) > 0
+        !own.connection.can_read(service_account.id()) && self.idle_readers(own.target(), origin, &service_account) > 0
     }
 
     /// Starts opening a service account connection to replace the one on which a session reads an account. Service
     /// account logins that are still under way are not counted, so under load the number of these connections grows
     /// with the demand.
-    pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection) {
+    pub fn replace_reader(self: &Rc<Self>, own: &ExclusiveConnection, origin: ClientOrigin) {
         if let Some(service_account) =
             self.routing.targets().service_account.clone().filter(|_| own.address().distance.has_slow_logins())
-            && self.idle_readers(own.target(), &service_account) < MAX_SPARES_OF_WORKER
+            && self.idle_readers(own.target(), origin, &service_account) < MAX_SPARES_OF_WORKER
             && self.may_add_reader(own.target(), &service_account)
         {
             let (pool, target) = (self.clone(), own.target().clone());
-            tokio::task::spawn_local(async move { pool.log_service_account_in(&target, &service_account).await });
+            tokio::task::spawn_local(
+                async move { pool.log_service_account_in(&target, origin, &service_account).await },
+            );
         }
     }
 
@@ -76,7 +90,7 @@ impl Pool {
         let wanted = spares_of_worker(self.worker, workers);
         let targets = self.routing.targets();
         let Some(service_account) = targets.service_account.clone() else { return };
-        if targets.iter().any(|target| self.lacks_readers(target, &service_account, wanted))
+        if with_origins(&targets).any(|(target, origin)| self.lacks_readers(target, origin, &service_account, wanted))
             && !self.is_refilling.replace(true)
         {
             tokio::task::spawn_local(self.clone().refill(service_account, wanted));
@@ -87,19 +101,19 @@ impl Pool {
     /// refills must not behave like a burst of clients, in which the service account logs in concurrently and a changed
     /// password would fail several times.
     async fn refill(self: Rc<Self>, service_account: Arc<ServiceAccount>, wanted: usize) {
-        for target in self.routing.targets().iter() {
-            self.keep_readers_open(target, &service_account, wanted).await;
+        for (target, origin) in with_origins(&self.routing.targets()) {
+            self.keep_readers_open(target, origin, &service_account, wanted).await;
             for _ in 0..wanted {
                 // Do not wait for a turn to refill if this worker has enough spare connections. The wait could make it
                 // miss the next keepalive on those that it has.
-                if self.idle_readers(target, &service_account) >= wanted
-                    || !self.lacks_readers(target, &service_account, wanted)
+                if self.idle_readers(target, origin, &service_account) >= wanted
+                    || !self.lacks_readers(target, origin, &service_account, wanted)
                 {
                     break;
                 }
                 let _turn = service_account.refill_turn.acquire().await;
-                if !self.lacks_readers(target, &service_account, wanted)
-                    || self.log_service_account_in(target, &service_account).await.is_none()
+                if !self.lacks_readers(target, origin, &service_account, wanted)
+                    || self.log_service_account_in(target, origin, &service_account).await.is_none()
                 {
                     break;
                 }
@@ -109,15 +123,23 @@ impl Pool {
     }
 
     /// Probes the spare connections that are about to be closed as idle. Those beyond `wanted` are left to expire.
-    async fn keep_readers_open(&self, target: &Arc<Target>, service_account: &Arc<ServiceAccount>, wanted: usize) {
+    async fn keep_readers_open(
+        &self,
+        target: &Arc<Target>,
+        origin: ClientOrigin,
+        service_account: &Arc<ServiceAccount>,
+        wanted: usize,
+    ) {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         for _ in 0..wanted {
-            if !self.lacks_readers(target, service_account, wanted) {
+            if !self.lacks_readers(target, origin, service_account, wanted) {
                 return;
             }
             let expiring = self.take_chosen(target, self.now(), |idle| {
                 idle.iter().position(|connection| {
-                    connection.can_read(service_account.id()) && self.needs_keepalive(connection)
+                    connection.serves(origin)
+                        && connection.can_read(service_account.id())
+                        && self.needs_keepalive(connection)
                 })
             });
             let Some(mut connection) = expiring else { return };
@@ -133,32 +155,42 @@ impl Pool {
         idle_limit::needs_keepalive(connection.idle_for(now), connection.target.state.keep_idle(configured, now))
     }
 
-    fn lacks_readers(&self, target: &Arc<Target>, service_account: &Arc<ServiceAccount>, wanted: usize) -> bool {
+    fn lacks_readers(
+        &self,
+        target: &Arc<Target>,
+        origin: ClientOrigin,
+        service_account: &Arc<ServiceAccount>,
+        wanted: usize,
+    ) -> bool {
         let targets = self.routing.targets();
         target.state.addresses.listed().iter().all(|address| address.distance.has_slow_logins())
             // A reload may have replaced the service account or the server while the refill waited for its turn.
             && targets.service_account.as_ref().is_some_and(|current| Arc::ptr_eq(current, service_account))
             && targets.is_current(target)
             && targets.takes_new_clients(target)
-            && self.lasting_readers(target, service_account) < wanted
+            && self.lasting_readers(target, origin, service_account) < wanted
             && self.may_add_reader(target, service_account)
     }
 
-    fn idle_readers(&self, target: &Target, service_account: &ServiceAccount) -> usize {
+    fn idle_readers(&self, target: &Target, origin: ClientOrigin, service_account: &ServiceAccount) -> usize {
         let idle = self.idle.borrow();
         idle.get(&target.name)
             .into_iter()
             .flatten()
-            .filter(|connection| connection.can_read(service_account.id()))
+            .filter(|connection| connection.serves(origin) && connection.can_read(service_account.id()))
             .count()
     }
 
     /// Returns the number of the service account's idle connections that need no keepalive yet.
-    fn lasting_readers(&self, target: &Target, service_account: &ServiceAccount) -> usize {
+    fn lasting_readers(&self, target: &Target, origin: ClientOrigin, service_account: &ServiceAccount) -> usize {
         let idle = self.idle.borrow();
         let connections = idle.get(&target.name).into_iter().flatten();
         connections
-            .filter(|connection| connection.can_read(service_account.id()) && !self.needs_keepalive(connection))
+            .filter(|connection| {
+                connection.serves(origin)
+                    && connection.can_read(service_account.id())
+                    && !self.needs_keepalive(connection)
+            })
             .count()
     }
 
@@ -166,13 +198,20 @@ impl Pool {
         target.plan().is_working() && service_account.can_read_at(&target.name) && self.queued() == 0
     }
 
-    async fn log_service_account_in(&self, target: &Arc<Target>, service_account: &ServiceAccount) -> Option<()> {
+    async fn log_service_account_in(
+        &self,
+        target: &Arc<Target>,
+        origin: ClientOrigin,
+        service_account: &ServiceAccount,
+    ) -> Option<()> {
         let limit = self.routing.targets().policy.connect_timeout_seconds.duration();
         // Leave the most recently used connection that is not the service account's alone. Without it, the next client
         // login would have to wait for a probe, or use up one of the service account's connections.
         let idle = self.take_chosen(target, self.now(), |idle| {
-            let stays = self.freshest_slow(idle, false)?;
-            freshest(idle, self.now(), |place, connection| place != stays && !connection.can_read(service_account.id()))
+            let stays = self.freshest_slow(idle, origin, false)?;
+            freshest(idle, self.now(), |place, it| {
+                place != stays && it.serves(origin) && !it.can_read(service_account.id())
+            })
         });
         let mut connection = match idle {
             Some(mut idle) => self.passes_probe(&mut idle, limit, &mut None).await.then_some(idle)?,
@@ -181,13 +220,19 @@ impl Pool {
             None => {
                 let _connecting = self.spare_connects.try_acquire().ok()?;
                 let permit = target.state.capacity.permits.try_take()?;
-                self.open(target, permit, Need::Read(None).connect_options(), self.timeouts(limit)).await.ok()?
+                self.open(target, permit, Need::Read(None).connect_options(origin), self.timeouts(limit)).await.ok()?
             }
         };
         service_account.log_in_ahead(&mut connection, limit).await;
         self.take_back(connection);
         Some(())
     }
+}
+
+/// Iterates over the servers, once for each kind of connection that their clients need.
+fn with_origins(targets: &Targets) -> impl Iterator<Item = (&Arc<Target>, ClientOrigin)> {
+    let remote = targets.iter().filter(|it| targets.has_both_origins(it)).map(|it| (it, ClientOrigin::Remote));
+    targets.iter().map(|it| (it, ClientOrigin::Local)).chain(remote)
 }
 
 /// Returns this worker's share of the spare connections of the process.

@@ -144,6 +144,11 @@ impl Routing {
         target.record_health(Err(diagnose(target, error)), &self.targets().policy.health_check);
         target.metrics.connect_failure(error.kind());
         tracing::debug!(upstream = %target.name, %error, "cannot connect");
+        if matches!(error, CheckError::Connect(ConnectError::OnlyLocal(_)))
+            && target.state.remote_clients_log.is_due(self.now())
+        {
+            tracing::warn!(upstream = %target.upstream, "{error}");
+        }
     }
 
     /// Counts a connection attempt as a timeout if it was given up because the time for trying only this server (its

@@ -91,7 +91,9 @@ fn write(world: &mut World, member: usize, area: usize) {
 fn search(world: &mut World, member: usize, area: usize, identity: u8) {
     let request = request::message(1, &request::search(AREAS[area], Scope::One, &request::present("cn"), &["cn"], 0));
     let Member { cache, outside, .. } = &world.members[member];
-    let Some(wanted) = Wanted::by(cache, IDENTITIES[usize::from(identity)], &request, &peek(&request)) else { return };
+    let Some(wanted) = Wanted::by(cache, IDENTITIES[usize::from(identity)], None, &request, &peek(&request)) else {
+        return;
+    };
     match wanted.look_up(cache, Coalescing::Allowed, outside.now()) {
         Lookup::Hit(answer) => check(world, &answer, member, area, identity),
         Lookup::Bypass => {}

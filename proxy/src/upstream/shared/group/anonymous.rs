@@ -63,7 +63,7 @@ impl Group {
     }
 
     async fn open(self: &Rc<Self>) -> Result<Found, CheckoutError> {
-        let connection = self.resources.pool.find(Need::Anonymous, None).await?;
+        let connection = self.resources.pool.find(Need::Anonymous, self.origin, None).await?;
         let is_wanted = self.wants(&connection.target, &connection.address);
         Ok(if is_wanted {
             Found::Shared(self.add_connection(self.resources.next_serial(), connection))

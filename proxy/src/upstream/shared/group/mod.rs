@@ -16,6 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Poll, Waker};
 
+use bindproxy_core::client_origin::ClientOrigin;
+
 use super::connection::{PagingPlace, Role, SharedConnection, YIELD_AFTER_BYTES};
 use super::queue::{Backlog, ChannelQueue, Serial};
 use crate::config::SharingMode;
@@ -88,6 +90,8 @@ pub enum Kind {
 
 pub struct Group {
     pub kind: Kind,
+    /// The origin of all its sessions.
+    origin: ClientOrigin,
     pub resources: Rc<Resources>,
     /// The number of sessions, including those that still have their own connection. Other workers read it.
     pub members: Arc<AtomicUsize>,
@@ -105,9 +109,10 @@ pub struct Group {
 }
 
 impl Group {
-    pub fn new(kind: Kind, resources: Rc<Resources>) -> Rc<Self> {
+    pub fn new(kind: Kind, origin: ClientOrigin, resources: Rc<Resources>) -> Rc<Self> {
         Rc::new(Self {
             kind,
+            origin,
             resources,
             members: Arc::default(),
             to_remind: RefCell::default(),

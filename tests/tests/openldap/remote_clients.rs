@@ -1,0 +1,180 @@
+//! slapd runs on the proxy's host, and has access rules for 127.0.0.1. Clients on other hosts must not get them, and
+//! local clients must keep them.
+
+use std::process::Command;
+use std::thread;
+
+use bindproxy::codec::code::{INSUFFICIENT_ACCESS_RIGHTS, INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::guessing::RIGHT;
+use bindproxy_tests::init::{Init, server};
+use bindproxy_tests::ldap::Connection;
+use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy, binary};
+use bindproxy_tests::remote::OtherHost;
+use bindproxy_tests::scratch::Scratch;
+use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{crowd, process, request};
+
+/// Local clients may read and set every password. Accounts with the title `local` can log in only from 127.0.0.1, and
+/// the account `shortsighted` can read only from there.
+fn slapd() -> &'static Slapd {
+    static SLAPD: std::sync::OnceLock<Slapd> = std::sync::OnceLock::new();
+    SLAPD.get_or_init(|| {
+        let access = [
+            "to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 write by * none".to_owned(),
+            "to attrs=userPassword by peername.ip=127.0.0.1 write by self write by * auth".to_owned(),
+            format!("to * by peername.ip=127.0.0.1 read by dn.exact={} none by * read", Slapd::dn("shortsighted")),
+        ];
+        Slapd::start(&Settings { access: access.into(), ..Settings::default() })
+    })
+}
+
+/// One worker, so that all clients meet in one pool.
+fn configuration(other_host: OtherHost, upstream_fields: &str) -> Configuration {
+    Configuration::default()
+        .upstream("directory", &slapd().endpoint(), upstream_fields)
+        .listener(&other_host.listener())
+        .argument("--workers=1")
+}
+
+fn logged_in(mut client: Connection, dn: &str) -> Connection {
+    assert_eq!(client.bind(dn, RIGHT), SUCCESS, "{dn}");
+    client
+}
+
+/// Returns whether the client gets the access rule for 127.0.0.1.
+fn is_taken_for_local(client: &mut Connection, other_user: &str) -> bool {
+    !client.values(other_user, "userPassword").is_empty()
+}
+
+#[test]
+fn a_remote_user_can_neither_read_nor_set_the_password_of_another_user() {
+    let [user, victim] = ["remote-user", "remote-victim"].map(|uid| slapd().add_user(uid, RIGHT));
+    let port = slapd().endpoint().socket_address().port();
+    for (host, section, fields) in [
+        ("127.0.0.1", "directory", ""),
+        ("localhost", "upstreamPolicy", "reuseConnections: false"),
+        ("'::ffff:127.0.0.1'", "upstreamPolicy", ""),
+        ("0.0.0.0", "upstreamPolicy", ""),
+    ] {
+        let other_host = OtherHost::default();
+        let proxy = Configuration::default()
+            .written_upstream(&format!("name: directory, host: {host}, port: {port}, insecureAllowCleartext: true"))
+            .listener(&other_host.listener())
+            .section(section, fields)
+            .argument("--workers=1")
+            .start();
+        // Each client leaves its connection in the pool for the next one.
+        for _ in 0..2 {
+            let mut local = logged_in(proxy.endpoint().connect(), &user);
+            assert!(is_taken_for_local(&mut local, &victim), "{host}");
+            assert_eq!(local.bind("", ""), SUCCESS);
+            let mut remote = logged_in(other_host.connect(), &user);
+            assert!(!is_taken_for_local(&mut remote, &victim), "{host}");
+            assert_eq!(remote.ask(&request::replace_password(&victim, "taken")).code(), INSUFFICIENT_ACCESS_RIGHTS);
+            assert_eq!(remote.bind("", ""), SUCCESS);
+            assert!(is_taken_for_local(&mut proxy.unix().connect(), &victim), "{host}");
+        }
+    }
+}
+
+#[test]
+fn local_and_remote_clients_of_one_account_share_no_connection() {
+    let [user, victim] = ["remote-sharing", "remote-sharing-victim"].map(|uid| slapd().add_user(uid, RIGHT));
+    let other_host = OtherHost::default();
+    let sharing = "sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}";
+    let proxy = configuration(other_host, "").section("upstreamPolicy", sharing).start();
+    let pair = || [proxy.endpoint().connect(), other_host.connect()].map(|client| logged_in(client, &user));
+    let mut pairs = [pair(), pair(), pair()];
+    proxy.wait_for_metric("bindproxy_shared_sessions", &[], 6.0);
+    for pair in &mut pairs {
+        assert_eq!(pair.each_mut().map(|client| is_taken_for_local(client, &victim)), [true, false]);
+    }
+}
+
+#[test]
+fn local_and_remote_clients_take_turns_at_a_full_pool() {
+    let [user, victim] = ["remote-queued", "remote-queued-victim"].map(|uid| slapd().add_user(uid, RIGHT));
+    let other_host = OtherHost::default();
+    let policy = format!("{PATIENT}, maxConnections: 2, reservedForBinds: 1");
+    let proxy = configuration(other_host, "").section("upstreamPolicy", &policy).start();
+    let (front, user) = (&proxy.endpoint(), &user);
+    // This client keeps the only connection that is not reserved for binds.
+    let mut staying = logged_in(front.connect(), user);
+    let only_local = &slapd().add_user_with("remote-queued-local", RIGHT, &[("title", "local")]);
+    thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| (0..10).for_each(|_| drop(logged_in(front.connect(), only_local))));
+            scope.spawn(|| (0..10).for_each(|_| drop(logged_in(other_host.connect(), user))));
+        }
+    });
+    assert!(is_taken_for_local(&mut staying, &victim));
+}
+
+#[test]
+fn local_and_remote_clients_share_no_cached_search() {
+    let access = ["to attrs=sn by peername.ip=127.0.0.1 read".to_owned(), "to * by * read".to_owned()];
+    let slapd = Slapd::start(&Settings { access: access.into(), ..Settings::default() });
+    let (user, other_host) = (slapd.add_user("alice", RIGHT), OtherHost::default());
+    let proxy = Configuration::in_front_of(&slapd.endpoint())
+        .listener(&other_host.listener())
+        .section("searchCache", &format!("rules: [{{name: all, base: '{SUFFIX}', ttlSeconds: 600}}]"))
+        .start();
+    let mut pair = [proxy.endpoint().connect(), other_host.connect()].map(|client| logged_in(client, &user));
+    for _ in 0..3 {
+        assert_eq!(pair.each_mut().map(|client| client.values(&user, "sn").len()), [1, 0]);
+    }
+    assert_eq!(slapd.logged("SRCH attr=sn"), 2);
+}
+
+#[test]
+fn remote_clients_have_local_permissions_only_while_the_upstream_has_insecure_allow_anonymous() {
+    let [user, victim] = ["remote-allowed", "remote-allowed-victim"].map(|uid| slapd().add_user(uid, RIGHT));
+    let other_host = OtherHost::default();
+    let proxy = configuration(other_host, "insecureAllowAnonymous: true").start();
+    let mut remote = logged_in(other_host.connect(), &user);
+    assert!(is_taken_for_local(&mut remote, &victim));
+    proxy.write(&configuration(other_host, ""));
+    proxy.reload();
+    wait::until_true("the client to be disconnected", PATIENCE, || {
+        remote.try_code(&crowd::read(&user, "cn")).is_none()
+    });
+    assert!(!is_taken_for_local(&mut logged_in(other_host.connect(), &user), &victim));
+}
+
+fn check(proxy: &Proxy) -> (bool, String) {
+    let (status, output) =
+        process::outcome(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file()));
+    (status.success(), output)
+}
+
+#[test]
+fn check_tries_the_service_account_from_both_addresses() {
+    let files = Scratch::new("remote-clients");
+    let password = files.write("password", RIGHT);
+    for (uid, title, problem) in
+        [("remote-reader", "any", None), ("local-reader", "local", Some("rejected")), ("shortsighted", "any", Some(""))]
+    {
+        let dn = slapd().add_user_with(uid, RIGHT, &[("title", title)]);
+        let directory = format!("bindDN: '{dn}', passwordFile: {}", password.display());
+        let proxy = configuration(OtherHost::default(), "").section("directory", &directory).start();
+        let (is_good, output) = check(&proxy);
+        let line = output.lines().find(|line| line.contains("directory from 127.0.0.2")).expect(&output);
+        assert_eq!((is_good, line.starts_with("ok")), (problem.is_none(), problem.is_none()), "{output}");
+        assert!(output.contains("their state can be read") && line.contains(problem.unwrap_or_default()), "{output}");
+    }
+}
+
+#[test]
+fn init_tries_the_service_account_from_both_addresses_only_for_a_listener_for_other_hosts() {
+    let dn = slapd().add_user_with("local-init-reader", RIGHT, &[("title", "local")]);
+    let init = Init::default();
+    let account = init.account(&dn, RIGHT);
+    let for_other_hosts = vec!["--self-signed=localhost".to_owned(), "--listen=0.0.0.0:3636".to_owned()];
+    let error = init.fail(1, &[server(&slapd().ldaps()), account.clone(), for_other_hosts.clone()].concat());
+    assert!(error.contains("from 127.0.0.2"), "{error}");
+    let error = init.fail(2, &[vec![slapd().unix().url()], account.clone(), for_other_hosts].concat());
+    assert!(error.contains("ldap://127.0.0.1"), "{error}");
+    init.succeed(&[server(&slapd().ldaps()), account].concat());
+    assert_eq!(slapd().refused_binds(&dn), 1);
+}
