@@ -7,12 +7,17 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
 
+use bindproxy::codec::bind_request::Authentication;
+use bindproxy::codec::code::{INVALID_CREDENTIALS, SUCCESS};
 use bindproxy::codec::{bind_request, frame, op};
 use bindproxy_tests::ldap::Endpoint;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::request;
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::socket;
+use bindproxy_tests::wait::{self, PATIENCE};
+use bindproxy_tests::{crowd, guessing};
 use parking_lot::Mutex;
 
 struct Gateway {
@@ -21,15 +26,26 @@ struct Gateway {
     asked: Arc<Mutex<Vec<String>>>,
 }
 
+#[derive(Clone, Copy)]
+enum Counts {
+    AllBinds,
+    /// Exempts every bind until one has one of these passwords, and prompts for all later ones.
+    BindsWith(&'static [&'static [u8]]),
+}
+
 impl Gateway {
     fn before(slapd: &Slapd) -> Self {
+        Self::start(slapd, Counts::AllBinds)
+    }
+
+    fn start(slapd: &Slapd, counts: Counts) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let gateway = Self { endpoint: Endpoint::tcp(listener.local_addr().unwrap()), asked: Arc::default() };
         let (server, asked) = (slapd.endpoint().socket_address(), gateway.asked.clone());
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
                 let asked = asked.clone();
-                thread::spawn(move || serve(client, server, &asked));
+                thread::spawn(move || serve(client, server, counts, &asked));
             }
         });
         gateway
@@ -44,7 +60,7 @@ impl Gateway {
     }
 }
 
-fn serve(mut client: TcpStream, server: SocketAddr, asked: &Mutex<Vec<String>>) {
+fn serve(mut client: TcpStream, server: SocketAddr, counts: Counts, asked: &Mutex<Vec<String>>) {
     let mut server = TcpStream::connect(server).unwrap();
     let (mut answers, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
     thread::spawn(move || std::io::copy(&mut answers, &mut back));
@@ -54,12 +70,19 @@ fn serve(mut client: TcpStream, server: SocketAddr, asked: &Mutex<Vec<String>>) 
         while let Some(peek) = frame::peek(&unread, 1 << 20).unwrap().filter(|peek| peek.total <= unread.len()) {
             let request: Vec<u8> = unread.drain(..peek.total).collect();
             if peek.op == op::BIND_REQUEST {
-                binds += 1;
-                let name = bind_request::parse(&request, &peek).unwrap().name;
-                match binds {
-                    1 => {}
-                    2 => asked.lock().push(String::from_utf8_lossy(name).into_owned()),
-                    _ => break 'connection,
+                let bind = bind_request::parse(&request, &peek).unwrap();
+                binds += match (counts, bind.authentication) {
+                    (Counts::BindsWith(accepted), Authentication::Simple(password)) => {
+                        u32::from(accepted.contains(&password))
+                    }
+                    _ => 1,
+                };
+                match (binds, counts) {
+                    (0 | 1, _) => {}
+                    (2, _) | (_, Counts::BindsWith(_)) => {
+                        asked.lock().push(String::from_utf8_lossy(bind.name).into_owned());
+                    }
+                    (_, Counts::AllBinds) => break 'connection,
                 }
             }
             server.write_all(&request).unwrap();
@@ -120,6 +143,66 @@ fn reusing_connections_does_not_let_a_clients_second_bind_skip_the_second_factor
         assert!(admitted.iter().all(|person| asked.contains(person)), "{admitted:?} logged in, {asked:?} were asked");
         assert!(!asked.is_empty());
     }
+}
+
+/// Starts a proxy with a service account whose password file holds `password`.
+fn with_service_account(slapd: &Slapd, gateway: &Gateway, uid: &str, password: &str) -> (Proxy, String, Scratch) {
+    let (dn, files) = (slapd.add_user(uid, "service"), Scratch::new("second-factor"));
+    let directory = format!("bindDN: '{dn}', passwordFile: {}", files.write("password", password).display());
+    let configuration = Configuration::in_front_of(&gateway.endpoint)
+        .section("directory", &directory)
+        .section("upstreamPolicy", "sharing: {mode: SameCredentials, connections: 1, afterMilliseconds: 0}")
+        .argument("--workers=1");
+    (guessing::start(&configuration), dn, files)
+}
+
+/// Logs the people in as an application does that has already logged in. Its connections are shared by then, and each
+/// person keeps one, so their binds need new connections. Known-good passwords need no account read.
+fn log_in_after_sharing(proxy: &Proxy, service: &str, people: &[String]) {
+    let mut clients = crowd::sharing(proxy, service, "service", people.len());
+    for (client, person) in clients.iter_mut().zip(people) {
+        assert_eq!(client.bind(person, "right"), SUCCESS, "{person}");
+    }
+}
+
+#[test]
+fn the_service_account_is_the_first_bind_if_the_directory_rejects_anonymous_binds() {
+    let slapd = Slapd::start(&Settings { global: "disallow bind_anon", ..Settings::default() });
+    let gateway = Gateway::start(&slapd, Counts::BindsWith(&[b"service", b"right"]));
+    let service = slapd.add_user("application", "service");
+    let people: Vec<_> = (0..12).map(|number| slapd.add_user(&format!("person-{number}"), "right")).collect();
+
+    let (proxy, _, _files) = with_service_account(&slapd, &gateway, "reader", "service");
+    let known: Vec<_> = people.iter().map(|person| crowd::log_in(&proxy.endpoint(), person, "right")).collect();
+    gateway.take_asked();
+    log_in_after_sharing(&proxy, &service, &people);
+    let asked = gateway.take_asked();
+    assert!(people.iter().all(|person| asked.contains(person)), "only {asked:?} were asked");
+    assert!(!proxy.log().contains("MFA gateway"), "{}", proxy.log());
+    drop(known);
+
+    // A rejected service account is not tried again, and users still log in.
+    let (proxy, reader, _files) = with_service_account(&slapd, &gateway, "rejected-reader", "outdated");
+    log_in_after_sharing(&proxy, &service, &people);
+    wait::until_true("the warning", PATIENCE, || proxy.log().contains("MFA gateway"));
+    assert_eq!((proxy.log().matches("MFA gateway").count(), slapd.binds(&reader)), (1, 1));
+}
+
+/// A pooled connection may have carried nothing but another client's typo.
+#[test]
+fn a_rejected_bind_does_not_stand_for_the_applications_login() {
+    let slapd = Slapd::shared();
+    let gateway = Gateway::start(slapd, Counts::BindsWith(&[b"", b"service", b"right"]));
+    let service = slapd.add_user("after-typo-service", "service");
+    let person = slapd.add_user("after-typo", "right");
+    let proxy = crowd::eager_proxy(&gateway.endpoint, 1);
+    let mut clients = crowd::sharing(&proxy, &service, "service", 2);
+    // This client occupies the connection that the sharing has freed.
+    let _staying = crowd::log_in(&proxy.endpoint(), &slapd.add_user("before-typo", "right"), "right");
+    assert_eq!(proxy.endpoint().connect().bind(&person, "typo"), INVALID_CREDENTIALS);
+    gateway.take_asked();
+    assert_eq!(clients[0].bind(&person, "right"), SUCCESS);
+    assert_eq!(gateway.take_asked(), [person]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{ExchangeError, UpstreamConnection};
+use super::{BindHistory, ExchangeError, UpstreamConnection};
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::route::{Route, Standing};
@@ -69,8 +69,8 @@ impl ExclusiveConnection {
         }
     }
 
-    pub fn has_carried_bind(&self) -> bool {
-        self.connection.has_carried_bind
+    pub fn binds(&self) -> BindHistory {
+        self.connection.binds
     }
 
     pub fn is_anonymous(&self) -> bool {

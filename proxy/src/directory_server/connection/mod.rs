@@ -61,6 +61,14 @@ pub enum ServerState {
     Lasting,
 }
 
+/// How far the binds of a client or a connection have come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BindHistory {
+    NoBind,
+    NoneAccepted,
+    OneAccepted,
+}
+
 /// Says whether the password policy control is added to a bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PolicyControl {
@@ -115,7 +123,7 @@ pub struct UpstreamConnection {
     /// Set while a client keeps the connection to change its expired password.
     pub(crate) expired_login: Option<Arc<()>>,
     bound_as: BoundAs,
-    has_carried_bind: bool,
+    binds: BindHistory,
     pub(crate) message_ids: MessageIds,
     /// The value of [`super::endpoint::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,
@@ -161,7 +169,7 @@ impl UpstreamConnection {
             slot: None,
             expired_login: None,
             bound_as,
-            has_carried_bind: false,
+            binds: BindHistory::NoBind,
             message_ids: MessageIds::default(),
             server_state: ServerState::None,
             clock,
@@ -429,7 +437,7 @@ impl UpstreamConnection {
 
     /// Sends a bind. The connection is not reused unless [`Self::bind_answer`] returns its answer.
     pub async fn send_bind(&mut self, bind: &Bind, policy: PolicyControl) -> Result<PendingBind, ExchangeError> {
-        self.has_carried_bind = true;
+        self.binds = self.binds.max(BindHistory::NoneAccepted);
         let before = std::mem::replace(&mut self.bound_as, BoundAs::Unknown);
         let message_id = self.message_ids.for_bind(bind.message_id());
         let request = self.write_request(octets_of(bind, message_id, policy)).await?;
@@ -453,8 +461,11 @@ impl UpstreamConnection {
         if message_id != bind.message_id() {
             message_ids::restore(&mut message, &mut answer, bind.message_id());
         }
+        let code = (answer.op == op::BIND_RESPONSE).then(|| result::code_of(&message, &answer)).flatten();
+        if code == Some(code::SUCCESS) {
+            self.binds = BindHistory::OneAccepted;
+        }
         if !pending.request.has_strays {
-            let code = (answer.op == op::BIND_RESPONSE).then(|| result::code_of(&message, &answer)).flatten();
             self.bound_as = pending.before.after(bind, code);
         }
         Ok((message, answer))

@@ -72,7 +72,7 @@ impl BindExchange<'_> {
     }
 
     /// All steps of a SASL or NTLM login must use the same connection.
-    fn continues_login(&self) -> bool {
+    pub(super) fn continues_login(&self) -> bool {
         !self.request.is_simple()
             && matches!(
                 self.session.link.login(),

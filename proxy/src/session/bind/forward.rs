@@ -57,13 +57,9 @@ impl BindExchange<'_> {
         let bind = self.request;
         let worker = self.session.worker.clone();
         let serial = worker.groups.next_serial();
-        self.attach(Need::SimpleBind).await?;
-        if self.session.is_at_revoked_server() {
-            self.session.link.drop_and_forget_server();
-            return Err(Unanswered::ConnectionLost);
-        }
-        self.session.record_upstream();
-        if self.session.link.would_pass_for_first_bind() {
+        self.attach_for_sending().await?;
+        // A bind between two steps of a SASL login would end that login.
+        if self.session.link.would_pass_for_first_bind() && !self.continues_login() {
             Box::pin(self.send_first_bind()).await?;
         }
         let addressed = self.session.bind_with_client_address(bind);
@@ -76,19 +72,24 @@ impl BindExchange<'_> {
         Ok((Forwarded { serial, adds_password_policy: adds, policy, started }, sent))
     }
 
-    /// Sends an anonymous bind as the connection's first bind, in place of the client's first one. This works even if
-    /// the directory rejects it.
-    async fn send_first_bind(&mut self) -> Result<(), Unanswered> {
-        let anonymous = Bind::simple(1, "", b"");
-        let started = self.session.worker.shared.clock.precise();
-        if let Sent::Slow(mut slow) = self.write(&anonymous, PolicyControl::AsSent, started).await? {
-            self.wait_while_client_does(&mut slow, &anonymous).await?;
+    /// Attaches a connection to a server that may still get binds.
+    pub(super) async fn attach_for_sending(&mut self) -> Result<(), Unanswered> {
+        self.attach(Need::SimpleBind).await?;
+        if self.session.is_at_revoked_server() {
+            self.session.link.drop_and_forget_server();
+            return Err(Unanswered::ConnectionLost);
         }
+        self.session.record_upstream();
         Ok(())
     }
 
     /// Writes a bind to the session's connection, and returns its answer unless that is slow.
-    async fn write(&mut self, bind: &Bind, policy: PolicyControl, started: Precise) -> Result<Sent, Unanswered> {
+    pub(super) async fn write(
+        &mut self,
+        bind: &Bind,
+        policy: PolicyControl,
+        started: Precise,
+    ) -> Result<Sent, Unanswered> {
         let timeout = self.session.worker.with_settings(|settings| settings.request_timeout);
         let mut own = self.session.link.own().ok_or(CheckoutError::Unavailable)?;
         let answers_before = own.target().state.answer_count();

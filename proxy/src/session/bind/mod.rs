@@ -8,6 +8,7 @@ mod connection;
 mod controls;
 mod deadline;
 mod decide;
+mod first_bind;
 mod forward;
 mod late_answer;
 mod plan;

@@ -11,6 +11,7 @@ use tracing::level_filters::LevelFilter;
 use super::answer::Answer;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
+use crate::directory_server::connection::BindHistory;
 use crate::gate::NewBlock;
 use crate::logged_name::LoggedName;
 use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
@@ -36,7 +37,8 @@ impl<'a> BindReport<'a> {
     /// It is private, so that a bind that the proxy rejects can only be counted by [`Self::rejected`], which logs it.
     fn count(self, decision: BindDecision, result: BindResult) {
         self.session.worker.shared.metrics.bind(decision, result);
-        self.session.link.note_answered_bind();
+        let answered = if result == BindResult::Success { BindHistory::OneAccepted } else { BindHistory::NoneAccepted };
+        self.session.link.note_answered_bind(answered);
     }
 
     #[inline]

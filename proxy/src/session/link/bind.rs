@@ -10,6 +10,7 @@ use bindproxy_core::store::Verdict;
 use super::UpstreamLink;
 use super::login::{Layer, Login};
 use crate::codec::bind::Bind;
+use crate::directory_server::connection::BindHistory;
 use crate::directory_server::endpoint::addresses::Address;
 use crate::directory_server::endpoint::session_slots::HeldByClients;
 use crate::metrics::OwnReason;
@@ -48,18 +49,15 @@ impl UpstreamLink {
     }
 
     #[inline]
-    pub fn note_answered_bind(&self) {
-        self.client_has_bound.set(true);
+    pub fn note_answered_bind(&self, answered: BindHistory) {
+        self.client_binds.update(|earlier| earlier.max(answered));
     }
 
-    /// Returns true if the client's bind would be the first on the attached connection, but is not the client's first.
-    ///
-    /// An MFA gateway takes the first bind of a connection for the application's service account, and exempts it from
-    /// the second factor. A user who denies the prompt would then log in.
+    /// Returns true if the client's bind would be the first on the attached connection, or the first accepted one, but
+    /// is not the client's first.
     #[inline]
     pub fn would_pass_for_first_bind(&self) -> bool {
-        self.client_has_bound.get()
-            && matches!(&self.attached, Some(Attachment::Own(own, _)) if !own.has_carried_bind())
+        matches!(&self.attached, Some(Attachment::Own(own, _)) if own.binds() < self.client_binds.get())
     }
 
     /// Moves the connection, on which a bind awaits its answer, to the link of another session.

@@ -142,6 +142,13 @@ impl OwnConnection<'_> {
         pool.read_account(self.0, service_account, name, limit)
     }
 
+    /// Returns true if the service account has logged in. A bind must follow, as after [`Self::read_account`].
+    pub async fn log_in_as(&mut self, service_account: &ServiceAccount, limit: Duration) -> bool {
+        let Some(id) = service_account.id() else { return false };
+        service_account.log_in_ahead(&mut self.0.connection, limit).await;
+        self.0.connection.is_service_account(id)
+    }
+
     pub async fn test_failing_server_if_due(self, routing: &Routing) -> bool {
         routing.test_failing_server_if_due(self.0).await
     }

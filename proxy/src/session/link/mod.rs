@@ -24,6 +24,7 @@ use self::dedicated::Dedicated;
 pub use self::handles::OwnConnection;
 pub use self::login::{Layer, Login};
 use self::paging::Paging;
+use crate::directory_server::connection::BindHistory;
 use crate::directory_server::endpoint::TargetState;
 use crate::upstream::attachment::Attachment;
 
@@ -48,8 +49,8 @@ pub struct UpstreamLink {
     /// True once the client has sent a write. An anonymous session then stays off shared connections: they may lead to
     /// a replica that does not have the write yet.
     has_written: bool,
-    /// True once the client has received the answer to a bind, from the directory or from the proxy.
-    client_has_bound: Cell<bool>,
+    /// What the client's binds were answered with, by the directory or by the proxy.
+    client_binds: Cell<BindHistory>,
 }
 
 impl UpstreamLink {
@@ -66,7 +67,7 @@ impl UpstreamLink {
             is_just_attached: false,
             shares_last: false,
             has_written: false,
-            client_has_bound: Cell::new(false),
+            client_binds: Cell::new(BindHistory::NoBind),
         }
     }
 
