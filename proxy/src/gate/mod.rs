@@ -29,6 +29,7 @@ use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::login_queue::{AcceptedLogin, LoginRate};
 use bindproxy_core::decision::step::Slots;
+use bindproxy_core::origin_scope::OriginScopes;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{BindCache, FlushScope, Flushed, NameKey, Outcome, Release, StoreEffect, UnknownChanges};
 use bindproxy_core::time::ProcessTick;
@@ -57,6 +58,7 @@ pub struct Gate {
     /// The states of accounts that were read lately.
     accounts: Accounts,
     login_slots: LoginSlots,
+    origin_scopes: OriginScopes,
     sprays: SprayWatch,
     new_blocks: Mutex<Vec<NewBlock>>,
     unknown_changes: Mutex<UnknownChanges>,
@@ -82,6 +84,7 @@ impl Gate {
             time: Arc::new(time),
             accounts: Accounts::default(),
             login_slots: LoginSlots::default(),
+            origin_scopes: OriginScopes::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
             new_blocks: Mutex::default(),
             unknown_changes: Mutex::default(),
@@ -106,6 +109,10 @@ impl Gate {
 
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
+    }
+
+    pub fn origin_scopes(&self) -> &OriginScopes {
+        &self.origin_scopes
     }
 
     pub fn sprays(&self) -> &SprayWatch {

@@ -69,6 +69,8 @@ pub struct Session {
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
+    /// The scope of the current bind, see [`bindproxy_core::origin_scope`].
+    bind_scope: Option<ClientOrigin>,
     client: ClientSide,
     searches: Searches,
     operations: Operations,
@@ -131,6 +133,7 @@ impl Session {
             handle,
             source: address.as_ref().map_or_else(Source::local, |client| client.address().into()),
             address,
+            bind_scope: None,
             client: ClientSide::new(client),
             searches: Searches::default(),
             operations: Operations::default(),

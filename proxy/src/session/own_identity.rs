@@ -30,6 +30,12 @@ impl Session {
         let is_allowed = self.worker.with_settings(|settings| settings.targets.allows_anonymous(target));
         (!is_allowed).then_some(refusal)
     }
+
+    /// Returns true if a directory on this host may get binds from both 127.0.0.1 and 127.0.0.2.
+    #[inline]
+    pub(super) fn has_both_origins(&self) -> bool {
+        self.worker.with_settings(|settings| settings.targets.iter().any(|it| settings.targets.has_both_origins(it)))
+    }
 }
 
 /// Clients read the rootDSE before their login, to learn how to log in.

@@ -5,7 +5,8 @@ use std::process::Command;
 use std::thread;
 
 use bindproxy::codec::code::{INSUFFICIENT_ACCESS_RIGHTS, INVALID_CREDENTIALS, SUCCESS};
-use bindproxy_tests::guessing::RIGHT;
+use bindproxy_tests::free_ipa::time_after;
+use bindproxy_tests::guessing::{self, RIGHT};
 use bindproxy_tests::init::{Init, server};
 use bindproxy_tests::ldap::Connection;
 use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy, binary};
@@ -14,6 +15,7 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{SUFFIX, Settings, Slapd};
 use bindproxy_tests::wait::{self, PATIENCE};
 use bindproxy_tests::{crowd, process, request};
+use rustix::process::Signal;
 
 /// Local clients may read and set every password. Accounts with the title `local` can log in only from 127.0.0.1, and
 /// the account `shortsighted` can read only from there.
@@ -142,6 +144,103 @@ fn remote_clients_have_local_permissions_only_while_the_upstream_has_insecure_al
     assert!(!is_taken_for_local(&mut logged_in(other_host.connect(), &user), &victim));
 }
 
+fn add_account(uid: &str, title: &str) -> String {
+    slapd().add_user_with(uid, RIGHT, &[("title", title), ("pwdChangedTime", &time_after(-3_600))])
+}
+
+/// The cache alone, and soft lockout.
+fn both_protections(other_host: OtherHost) -> impl Iterator<Item = (&'static str, Proxy)> {
+    ["cache", "soft"].into_iter().map(move |name| {
+        let plain = configuration(other_host, "").section("upstreamPolicy", PATIENT);
+        let soft = plain.clone().section("directory", "").section("softLockout", "");
+        (name, if name == "cache" { plain.start() } else { guessing::start(&soft) })
+    })
+}
+
+#[test]
+fn a_rejection_from_the_remote_address_leaves_a_password_known_good_for_local_clients() {
+    let other_host = OtherHost::default();
+    for (name, proxy) in both_protections(other_host) {
+        let dn = add_account(&format!("only-local-{name}"), "local");
+        logged_in(proxy.endpoint().connect(), &dn);
+        assert_eq!([(); 5].map(|()| other_host.connect().bind(&dn, RIGHT)), [INVALID_CREDENTIALS; 5]);
+        assert_eq!(slapd().refused_binds(&dn), 1, "{name}");
+        if name == "soft" {
+            // Only a known-good password is forwarded after these.
+            guessing::guess(&proxy.endpoint(), &dn, 0..2);
+        }
+        let before = slapd().refused_binds(&dn);
+        for _ in 0..2 {
+            logged_in(proxy.endpoint().connect(), &dn);
+            assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
+        }
+        assert_eq!(slapd().refused_binds(&dn), before, "{name}");
+    }
+}
+
+/// The same happens at an upgrade, when the proxy does not know from where the password was accepted.
+#[test]
+fn local_clients_keep_logging_in_after_an_account_is_restricted_to_them() {
+    let other_host = OtherHost::default();
+    for (name, proxy) in both_protections(other_host) {
+        let dn = add_account(&format!("restricted-{name}"), "any");
+        logged_in(proxy.endpoint().connect(), &dn);
+        logged_in(other_host.connect(), &dn);
+        slapd().modify(&dn, &[(request::Change::Replace, "title", &[b"local"])]);
+        for _ in 0..3 {
+            assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
+            logged_in(proxy.endpoint().connect(), &dn);
+        }
+    }
+}
+
+#[test]
+fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejection() {
+    let other_host = OtherHost::default();
+    let own = Slapd::start(&Settings {
+        access: vec!["to filter=(title=local) by peername.ip=127.0.0.1 read".to_owned(), "to * by * read".to_owned()],
+        ..Settings::default()
+    });
+    let dn = own.add_user("alice", RIGHT);
+    let proxy = Configuration::in_front_of(&own.endpoint())
+        .listener(&other_host.listener())
+        .section("upstreamPolicy", PATIENT)
+        .argument("--workers=1")
+        .start();
+    let mut remote = logged_in(other_host.connect(), &dn);
+    let mut local = proxy.endpoint().connect();
+    own.modify(&dn, &[(request::Change::Replace, "title", &[b"local"])]);
+    let lookups = || proxy.metric("bindproxy_cache_lookups_total", &[]);
+    own.process().signal(Signal::STOP);
+    for client in [&mut remote, &mut local] {
+        let before = lookups();
+        let bind = request::message(client.next_id(), &request::bind(&dn, RIGHT));
+        client.send(&bind);
+        wait::until_true("the lookup", PATIENCE, || lookups() > before);
+    }
+    own.process().signal(Signal::CONT);
+    assert_eq!([remote.frame().code(), local.frame().code()], [INVALID_CREDENTIALS, SUCCESS]);
+}
+
+#[test]
+fn an_old_password_fails_once_for_both_origins_unless_its_first_rejection_is_in_doubt() {
+    let other_host = OtherHost::default();
+    for (name, proxy) in both_protections(other_host) {
+        // With the cache alone, a password change looks like a restriction to local clients.
+        for (first, failures) in [(0, 1), (1, if name == "cache" { 2 } else { 1 })] {
+            let dn = add_account(&format!("old-at-both-{name}-{first}"), "any");
+            let connect =
+                |turn: usize| if turn.is_multiple_of(2) { proxy.endpoint().connect() } else { other_host.connect() };
+            (0..4).for_each(|turn| drop(logged_in(connect(turn), &dn)));
+            let changed = time_after(-60);
+            slapd().modify(&dn, &[(request::Change::Replace, "userPassword", &[b"new"])]);
+            slapd().modify(&dn, &[(request::Change::Replace, "pwdChangedTime", &[changed.as_bytes()])]);
+            assert!((first..8).all(|turn| connect(turn).bind(&dn, RIGHT) == INVALID_CREDENTIALS));
+            assert_eq!(slapd().refused_binds(&dn), failures, "{dn}");
+        }
+    }
+}
+
 fn check(proxy: &Proxy) -> (bool, String) {
     let (status, output) =
         process::outcome(Command::new(binary()).args(["check", "--connect", "--config"]).arg(proxy.file()));
@@ -177,4 +276,58 @@ fn init_tries_the_service_account_from_both_addresses_only_for_a_listener_for_ot
     assert!(error.contains("ldap://127.0.0.1"), "{error}");
     init.succeed(&[server(&slapd().ldaps()), account].concat());
     assert_eq!(slapd().refused_binds(&dn), 1);
+}
+
+mod slow {
+    use std::io;
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    /// Returns a port on `::1` whose clients slapd takes for local ones.
+    fn port_on_ipv6_loopback(slapd: &Slapd) -> u16 {
+        let (listener, server) = (TcpListener::bind("[::1]:0").unwrap(), slapd.endpoint().socket_address());
+        let port = listener.local_addr().unwrap().port();
+        thread::spawn(move || {
+            for client in listener.incoming().flatten() {
+                let server = TcpStream::connect(server).unwrap();
+                for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)]
+                {
+                    thread::spawn(move || io::copy(&mut from, &mut to));
+                }
+            }
+        });
+        port
+    }
+
+    /// Needs root, to replace `/etc/hosts`.
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn remote_clients_skip_a_name_that_resolves_to_ipv6_loopback_and_use_debians_host_name() {
+        let slapd = Slapd::start(&Settings {
+            access: vec![
+                "to attrs=userPassword by peername.ip=127.0.0.1 read by * auth".to_owned(),
+                "to * by * read".to_owned(),
+            ],
+            listens_everywhere: true,
+            ..Settings::default()
+        });
+        let [user, victim] = ["alice", "bob"].map(|uid| slapd.add_user(uid, RIGHT));
+        let (files, other_host) = (Scratch::new("remote-clients"), OtherHost::default());
+        let upstream = |name, port, priority| {
+            format!("name: {name}, host: {name}.test, port: {port}, priority: {priority}, insecureAllowCleartext: true")
+        };
+        let proxy = Configuration::default()
+            .hosts(&files.write("hosts", "::1 six.test\n127.0.1.1 debian.test\n"))
+            .written_upstream(&upstream("six", port_on_ipv6_loopback(&slapd), 0))
+            .written_upstream(&upstream("debian", slapd.endpoint().socket_address().port(), 1))
+            .listener(&other_host.listener())
+            .start();
+        for _ in 0..5 {
+            let mut pair = [proxy.endpoint().connect(), other_host.connect()].map(|client| logged_in(client, &user));
+            assert_eq!(pair.each_mut().map(|client| is_taken_for_local(client, &victim)), [true, false]);
+        }
+        assert_eq!(proxy.log().matches("set host: 127.0.0.1").count(), 1, "{}", proxy.log());
+        assert_eq!(proxy.metric("bindproxy_upstream_up", &[("upstream", "six")]), 1.0);
+    }
 }

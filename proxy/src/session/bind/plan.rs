@@ -52,9 +52,11 @@ const LAYERLESS_PREFIX: &[u8] = b"SCRAM-";
 impl BindPlan {
     /// Decides what happens to a bind. `bind` is `None` if the request could not be parsed. `now` is a tick of this
     /// process's clock.
-    pub(in crate::session) fn of(session: &Session, bind: Option<&BindRequest<'_>>, now: ProcessTick) -> Self {
+    pub(in crate::session) fn of(session: &mut Session, bind: Option<&BindRequest<'_>>, now: ProcessTick) -> Self {
         let Some(bind) = bind else { return Self::ForwardOpaque(Layer::Possible) };
         if let Some(simple) = SimpleBind::of(bind) {
+            session.bind_scope = simple.scope_in(session);
+            let simple = simple.with_scope(session.bind_scope);
             return simple.present(session, now, |presented| Self::look_up(session, presented, now));
         }
         match bind.authentication {
