@@ -17,6 +17,8 @@ use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::Settings;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
 
 struct Host {
     site: Site,
@@ -34,9 +36,13 @@ impl Host {
     }
 
     fn configuration(&self) -> Configuration {
+        self.with_state_file(self.site.soft_lockout(""))
+    }
+
+    fn with_state_file(&self, configuration: Configuration) -> Configuration {
         let cache =
             format!("keyFile: {}, stateFile: {}", self.files.join("key").display(), self.state_file().display());
-        self.site.soft_lockout("").section("cache", &cache).variable("RUNTIME_DIRECTORY", self.memory.path())
+        configuration.section("cache", &cache).variable("RUNTIME_DIRECTORY", self.memory.path())
     }
 
     fn proxy(&self) -> Proxy {
@@ -99,6 +105,69 @@ fn is_known_good(proxy: &Proxy, user: &str) -> bool {
     ask(proxy, user).1["knownGood"] == true
 }
 
+/// Makes the proxy see a device that sends an old password before and after a login of its user.
+fn poll_with_old_password(proxy: &Proxy, dn: &str) {
+    let codes = ["phone", RIGHT, "phone"].map(|password| login(&proxy.endpoint(), dn, password));
+    assert_eq!(codes, [INVALID_CREDENTIALS, SUCCESS, INVALID_CREDENTIALS]);
+}
+
+#[test]
+fn the_disk_has_no_hash_of_a_current_password_after_random_logins_typos_dn_patterns_and_lockouts() {
+    for seed in 0..4 {
+        let (host, mut random) = (Host::start(), ChaCha8Rng::seed_from_u64(seed));
+        let slapd = &host.site.slapd;
+        let cache_alone = host.with_state_file(Configuration::in_front_of(&slapd.endpoint()));
+        let start = || if seed % 2 == 0 { cache_alone.start() } else { host.proxy() };
+        let mut users = ["a", "b", "c", "d"].map(|user| (host.site.add_account(user), RIGHT.to_owned()));
+        let witness = host.site.add_account("witness");
+        let mut typos = Vec::new();
+        let other_pattern = |dn: &str| dn.replace("ou=people", "ou=staff");
+        for round in 0..3 {
+            let proxy = start();
+            let send = |dn: &str, password: &str, times| {
+                for _ in 0..times {
+                    login(&proxy.endpoint(), dn, password);
+                }
+            };
+            for step in 0..20 {
+                let (dn, current) = &mut users[random.random_range(0..4)];
+                let times = random.random_range(1..5);
+                match random.random_range(0..8) {
+                    0 | 1 => send(dn, current, 1),
+                    2 | 3 => {
+                        let (_, typo) = typos.push_mut((dn.clone(), format!("typo-{round}-{step}")));
+                        send(dn, typo, times);
+                        send(dn, current, 1);
+                    }
+                    4 | 5 => {
+                        (0..times).for_each(|_| [&other_pattern(dn), &*dn].iter().for_each(|it| send(it, current, 1)))
+                    }
+                    6 => {
+                        guessing::guess(&slapd.endpoint(), dn, 0..5);
+                        send(dn, current, times);
+                        slapd.unlock(dn);
+                    }
+                    _ => {
+                        let old = std::mem::replace(current, format!("password-{round}-{step}"));
+                        slapd.modify(dn, &[(Change::Replace, "userPassword", &[current.as_bytes()])]);
+                        send(dn, &old, times);
+                    }
+                }
+            }
+            poll_with_old_password(&proxy, &witness);
+            stop(proxy);
+            assert!(host.reveals(&witness, "phone"), "seed {seed}, round {round}");
+            let under_other_pattern = users.clone().map(|(dn, current)| (other_pattern(&dn), current));
+            for (dn, password) in users.iter().chain(&under_other_pattern).chain(&typos) {
+                assert!(!host.reveals(dn, password), "seed {seed}, round {round}: {password} of {dn}");
+            }
+            if random.random_bool(0.5) {
+                host.reboot();
+            }
+        }
+    }
+}
+
 #[test]
 fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
     let host = Host::start();
@@ -120,7 +189,7 @@ fn the_disk_has_no_hash_of_a_correct_password_or_a_typo() {
     wait::until_true("the new password", PATIENCE, || login_from(USER, &front, &early, "next") == SUCCESS);
 
     // Send the phone's password last, so that the state file that contains it also contains everything before it.
-    assert_eq!([(); 3].map(|()| login(&front, &plain, "phone")), [INVALID_CREDENTIALS; 3]);
+    poll_with_old_password(&proxy, &plain);
     wait::until_true("a write", 8 * PATIENCE, || host.reveals(&plain, "phone"));
     let secrets = [
         (&plain, RIGHT),
@@ -140,8 +209,8 @@ fn a_restart_keeps_all_state_and_a_reboot_keeps_cached_old_passwords_and_blocked
     let host = Host::start();
     let (site, proxy) = (&host.site, host.proxy());
     let [alice, attacked] = ["alice", "attacked"].map(|user| site.add_known_account(user, &proxy.endpoint()));
+    poll_with_old_password(&proxy, &alice);
     assert_eq!(login(&proxy.endpoint(), &alice, "typo"), INVALID_CREDENTIALS);
-    assert_eq!([(); 3].map(|()| login(&proxy.endpoint(), &alice, "phone")), [INVALID_CREDENTIALS; 3]);
     guessing::guess(&proxy.endpoint(), &attacked, 0..30);
     stop(proxy);
 
@@ -157,7 +226,7 @@ fn a_restart_keeps_all_state_and_a_reboot_keeps_cached_old_passwords_and_blocked
     host.reboot();
     let proxy = host.proxy();
     assert_eq!(login(&proxy.endpoint(), &alice, "phone"), INVALID_CREDENTIALS);
-    assert_eq!((site.slapd.failures(&alice), is_known_good(&proxy, "alice")), (2, false));
+    assert_eq!((site.slapd.failures(&alice), is_known_good(&proxy, "alice")), (1, false));
     guessing::assert_blocked(&site.slapd, ATTACKER, &proxy.endpoint(), &attacked);
 }
 
@@ -224,5 +293,23 @@ mod slow {
         let proxy = host.proxy();
         assert_eq!(login(&proxy.endpoint(), &dn, "typo"), INVALID_CREDENTIALS);
         assert_eq!(host.site.slapd.failures(&dn), 1);
+    }
+
+    #[test]
+    #[cfg_attr(any(not(feature = "slow"), lacks = "history"), ignore = "needs the history of git: make test-slow")]
+    fn an_old_password_on_the_disk_survives_an_update_and_its_rollback_with_a_reboot_each() {
+        let (host, previous) = (Host::start(), releases::previous().binary());
+        let dn = host.site.add_account("alice");
+        let proxy = guessing::start(&host.configuration().program(&previous));
+        poll_with_old_password(&proxy, &dn);
+        assert_eq!(login(&proxy.endpoint(), &dn, "phone"), INVALID_CREDENTIALS);
+        stop(proxy);
+        for program in [binary(), binary(), previous] {
+            host.reboot();
+            let proxy = guessing::start(&host.configuration().program(&program));
+            poll_with_old_password(&proxy, &dn);
+            stop(proxy);
+        }
+        assert_eq!(host.site.slapd.refused_binds(&dn), 1);
     }
 }

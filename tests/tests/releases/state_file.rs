@@ -35,8 +35,8 @@ fn a_restart_keeps_the_cached_correct_and_incorrect_passwords_of_names_in_each_w
     let mut proxy = configuration.start();
     for name in &names {
         assert_eq!(["right", "stale", "guess"].map(|password| login(&proxy.endpoint(), name, password)), [0, 49, 49]);
-        // Only a password that a device repeats is written to the disk.
-        assert_eq!([(); 2].map(|()| login(&proxy.endpoint(), name, "stale")), [49; 2]);
+        // A failure is written to the disk only if its password is sent again after a login.
+        assert_eq!(["right", "stale", "stale"].map(|password| login(&proxy.endpoint(), name, password)), [0, 49, 49]);
     }
     proxy.terminate();
     assert_eq!(proxy.wait(PATIENCE).code(), Some(0));

@@ -10,6 +10,7 @@ use super::explain::EntryExplanation;
 use super::fact::{FailureFact, Stamp};
 use super::key::{Digest, NameKey};
 use super::merge::FailureStatus;
+use super::old_passwords::{MAX_AGE_WITHOUT_MARK, Proof};
 use super::slab::{ClockHand, Slab};
 use super::ttl::{EventTime, Ttls};
 use super::verdict::Verdict;
@@ -25,9 +26,6 @@ pub(super) const PEER_BUCKET: usize = SOURCE_BUCKETS;
 
 /// A failure that is valid until the account changes is kept for at least this time after its last use.
 const MIN_RETENTION_WITH_VERSION: Duration = Duration::from_secs(2 * 86_400);
-
-/// A password that is rejected from the cache this many times comes from a device. A user may make the same typo twice.
-const HITS_OF_DEVICE: u32 = 2;
 
 /// Marks the end of the linked list of a name's entries.
 const END: u32 = u32::MAX;
@@ -52,8 +50,9 @@ pub(super) struct Entry {
     /// Whether the entry is counted in [`Entries::live`]. Only the periodic cleanup and the clearing of failures reset
     /// this flag, so it can outlast the TTL a little.
     live: bool,
-    /// True once the entry has had [`HITS_OF_DEVICE`] hits, including hits before a restart.
-    is_repeated: bool,
+    pub(super) proof: Proof,
+    /// True if this very failure was restored from the disk, where it may stay for [`MAX_AGE_WITHOUT_MARK`].
+    pub(super) is_from_disk: bool,
 }
 
 /// The data that decides whether a stored failure may be answered from the cache.
@@ -63,6 +62,8 @@ pub struct StoredFailure {
     pub hits: u32,
     /// When the failed bind was sent. `None` if the failure has ended, or lasts only for `firstTTLSeconds`.
     pub long_lived_since: Option<Tick>,
+    /// True if a rejection must be reported with [`super::BindCache::note_rejection`].
+    pub proves_old_password: bool,
 }
 
 const _: () = assert!(size_of::<Option<Entry>>() == 88);
@@ -80,11 +81,9 @@ impl Entry {
         }
     }
 
-    /// Counts a cache hit. Returns true if the entry has now had enough hits to be attributed to a device.
-    fn hit(&mut self, now: Tick) -> bool {
+    fn hit(&mut self, now: Tick) {
         self.hits = self.hits.saturating_add(1);
         self.used = CoarseTick::of(now);
-        self.hits == HITS_OF_DEVICE && !std::mem::replace(&mut self.is_repeated, true)
     }
 
     /// Returns the end of the time for which an expired entry is kept.
@@ -174,7 +173,8 @@ pub(super) struct Entries {
     pub(super) per_source: Vec<u32>,
     pub(super) evicted: u64,
     expired: u64,
-    has_new_repeat: bool,
+    /// See [`super::BindCache::take_disk_changes`].
+    pub(super) has_disk_changes: bool,
 }
 
 impl Entries {
@@ -189,7 +189,7 @@ impl Entries {
             per_source: Vec::new(),
             evicted: 0,
             expired: 0,
-            has_new_repeat: false,
+            has_disk_changes: false,
         }
     }
 
@@ -234,11 +234,16 @@ impl Entries {
         let entry = self.slab.get_mut(slot)?;
         let is_live = entry.expires > now;
         let long_lived_since = (is_live && entry.level > 0).then(|| entry.stamp.at());
-        let failure = StoredFailure { password_version: entry.password_version, hits: entry.hits, long_lived_since };
+        let failure = StoredFailure {
+            password_version: entry.password_version,
+            hits: entry.hits,
+            long_lived_since,
+            proves_old_password: entry.proof.is_due(entry.stamp.at(), now),
+        };
         if !holds(failure).unwrap_or(is_live) {
             return None;
         }
-        self.has_new_repeat |= entry.hit(now);
+        entry.hit(now);
         Some(Arc::clone(&entry.verdict))
     }
 
@@ -258,18 +263,26 @@ impl Entries {
         entries.map(|entry| entry.stamp).filter(|stamp| Some(stamp.at()) >= since).collect()
     }
 
-    pub(super) fn is_repeated(&self, name: &NameKey, digest: &Digest) -> bool {
-        self.find(name, digest).and_then(|slot| self.slab.get(slot)).is_some_and(|entry| entry.is_repeated)
+    pub(super) fn get(&self, name: &NameKey, digest: &Digest) -> Option<&Entry> {
+        self.slab.get(self.find(name, digest)?)
     }
 
-    pub(super) fn mark_repeated(&mut self, name: &NameKey, digest: &Digest) {
-        if let Some(entry) = self.find(name, digest).and_then(|slot| self.slab.get_mut(slot)) {
-            entry.is_repeated = true;
+    pub(super) fn get_mut(&mut self, name: &NameKey, digest: &Digest) -> Option<&mut Entry> {
+        let slot = self.find(name, digest)?;
+        self.slab.get_mut(slot)
+    }
+
+    pub(super) fn has_name(&self, name: &NameKey) -> bool {
+        self.head(name) != END
+    }
+
+    /// Calls `update` with each entry of the name.
+    pub(super) fn update_name(&mut self, name: &NameKey, mut update: impl FnMut(&mut Entry)) {
+        let mut at = self.head(name);
+        while let Some(entry) = self.slab.get_mut(at) {
+            at = entry.next;
+            update(entry);
         }
-    }
-
-    pub(super) fn take_new_repeat(&mut self) -> bool {
-        std::mem::take(&mut self.has_new_repeat)
     }
 
     /// Returns the state of the entry for this name and password, unless it is too old to count.
@@ -309,7 +322,7 @@ impl Entries {
     /// Extends the life of a failure after the directory has shown that it is still valid, and counts a hit.
     pub(super) fn confirm(&mut self, name: &NameKey, digest: &Digest, expires: Tick, now: Tick) {
         let Some(entry) = self.find(name, digest).and_then(|slot| self.slab.get_mut(slot)) else { return };
-        self.has_new_repeat |= entry.hit(now);
+        entry.hit(now);
         entry.expires = entry.expires.max(expires);
         let revives = !entry.live && entry.expires > now;
         self.live += usize::from(revives);
@@ -324,6 +337,8 @@ impl Entries {
         let &Failure { name, digest, verdict, stamp, since, expires, level, password_version, source } = failure;
         let live = expires > now;
         if let Some(entry) = self.find(&name, &digest).and_then(|slot| self.slab.get_mut(slot)) {
+            entry.proof = entry.proof.after(failure, stamp.at().since(entry.stamp.at()));
+            entry.is_from_disk = false;
             entry.verdict = Arc::clone(verdict);
             entry.stamp = stamp;
             entry.expires = expires;
@@ -358,7 +373,8 @@ impl Entries {
             source: source as u16,
             level,
             live,
-            is_repeated: false,
+            proof: Proof::Missing.after(failure, Duration::ZERO),
+            is_from_disk: false,
         });
         self.link(slot, &failure.name);
         true
@@ -448,7 +464,12 @@ impl Entries {
                 self.live -= 1;
                 self.expired += 1;
             }
-            if entry.kept_until(max_ttl) <= now {
+            let is_over = entry.kept_until(max_ttl) <= now;
+            if entry.is_from_disk && (is_over || now.since(entry.stamp.at()) >= MAX_AGE_WITHOUT_MARK) {
+                entry.is_from_disk = false;
+                self.has_disk_changes = true;
+            }
+            if is_over {
                 self.free(slot);
             } else if self.slab.len() > self.quota {
                 self.evict_worst(now);

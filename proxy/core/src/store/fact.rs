@@ -97,3 +97,13 @@ pub enum Fact {
     FlushedAll(EventTime),
     Account(AccountFact),
 }
+
+impl Fact {
+    /// Returns the hashes of the name and the password, if the fact is a failure.
+    pub fn failed_login(&self) -> Option<(NameKey, Digest)> {
+        match self {
+            Self::Failure(failure) => Some((failure.name, failure.digest)),
+            Self::Name(_) | Self::FlushedAll(_) | Self::Account(_) => None,
+        }
+    }
+}

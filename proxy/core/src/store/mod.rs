@@ -29,6 +29,7 @@ mod legacy_hashes;
 mod merge;
 mod name_hash_cache;
 mod name_table;
+mod old_passwords;
 mod origin;
 mod policy;
 mod provisional_failures;
@@ -69,6 +70,7 @@ pub use key::{
     PasswordTags, ShortHash,
 };
 pub use name_hash_cache::NameHashCache;
+pub use old_passwords::Rejected;
 pub use origin::Origin;
 pub use policy::StorePolicy;
 pub use provisional_failures::{ProvisionalFailure, ProvisionalFailures};

@@ -85,7 +85,9 @@ impl<W> BindCache<W> {
         if self.failure(&name, &digest, now).is_some_and(|known| known.stamp >= failure.stamp) {
             return None;
         }
-        self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now)
+        let effect = self.merge_copy(Fact::Failure(FailureFact { name, digest, ..failure }), now);
+        self.copy_mark(from, (name, digest));
+        effect
     }
 
     #[must_use = "effects must be published"]

@@ -35,6 +35,8 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Saved {
     pub facts: Vec<Fact>,
+    /// The failures that are marked as those of old passwords.
+    pub old_passwords: Vec<(NameKey, Digest)>,
     /// When the cache entries were saved, on the clock that timestamped them.
     pub at: Tick,
     /// The same moment on the host's clock.
@@ -50,9 +52,9 @@ pub struct SavedFile {
     /// The remaining cache entries of the file. Each part is freed as soon as it is restored, so that the saved entries
     /// of a large site and the store do not need their memory at the same time.
     pub more: Vec<Vec<Fact>>,
-    /// The failures that a device was retrying. Their hit counts are not saved, so without this list they would be
-    /// dropped from the next state file.
-    pub repeated: Vec<(NameKey, Digest)>,
+    /// The failures that were on the disk. The files of 0.10.0 mark none as that of an old password, so without this
+    /// list a reboot right after the upgrade would lose them all.
+    pub from_disk: Vec<(NameKey, Digest)>,
 }
 
 impl SavedFile {
@@ -92,7 +94,7 @@ impl Saved {
 
     /// See [`SavedFile::into_restorable`].
     pub fn into_restorable(self, now: Tick, host_time: Tick) -> Restorable {
-        SavedFile { saved: self, more: Vec::new(), repeated: Vec::new() }.into_restorable(now, host_time)
+        SavedFile { saved: self, more: Vec::new(), from_disk: Vec::new() }.into_restorable(now, host_time)
     }
 }
 
@@ -132,17 +134,24 @@ impl<W> BindCache<W> {
             cursor = next;
             // Read the clocks again, so that no saved entry is dated later than the file.
             let (at, host_time) = clocks();
-            Some(Saved { facts, at, host_time, by })
+            Some(Saved { old_passwords: self.old_passwords_among(&facts), facts, at, host_time, by })
         })
     }
 
     /// Returns the parts of [`Self::save_in_parts`] as one.
     pub fn save(&self, by: Role, clocks: impl Fn() -> (Tick, Tick)) -> Saved {
         let (at, host_time) = clocks();
-        self.save_in_parts(by, clocks).fold(Saved { facts: Vec::new(), at, host_time, by }, |mut all, mut part| {
+        let nothing = Saved { facts: Vec::new(), old_passwords: Vec::new(), at, host_time, by };
+        self.save_in_parts(by, clocks).fold(nothing, |mut all, mut part| {
             all.facts.append(&mut part.facts);
-            Saved { facts: all.facts, ..part }
+            all.old_passwords.append(&mut part.old_passwords);
+            Saved { facts: all.facts, old_passwords: all.old_passwords, ..part }
         })
+    }
+
+    pub(super) fn old_passwords_among(&self, facts: &[Fact]) -> Vec<(NameKey, Digest)> {
+        let failures = facts.iter().filter_map(Fact::failed_login);
+        failures.filter(|(name, digest)| self.shards.lock(name).entries.is_old_password(name, digest)).collect()
     }
 
     /// Merges saved cache entries into the store of a process with this `role`. Returns how many were new to it.
@@ -159,7 +168,7 @@ impl<W> BindCache<W> {
             role == Role::Member && now.since(shift.tick(restorable.file.saved.at)) >= max_ttl + EXTRA_RETENTION;
         let flushes = self.flushes_of_unknown_accounts(&restorable.file);
         let mut new = flushes.iter().filter(|fact| self.merge(fact, now).changed).count();
-        let SavedFile { saved, more, repeated } = restorable.file;
+        let SavedFile { saved, more, from_disk } = restorable.file;
         for mut fact in [saved.facts].into_iter().chain(more).flatten() {
             if is_too_old && matches!(fact, Fact::Failure(_)) {
                 continue;
@@ -167,8 +176,13 @@ impl<W> BindCache<W> {
             shift.apply(&mut fact);
             new += usize::from(self.merge(&fact, now).changed);
         }
-        for (name, digest) in repeated {
-            self.shards.lock(&name).entries.mark_repeated(&name, &digest);
+        for (name, digest) in saved.old_passwords {
+            self.shards.lock(&name).entries.mark_old_password(&name, &digest);
+        }
+        for (name, digest) in from_disk {
+            if let Some(entry) = self.shards.lock(&name).entries.get_mut(&name, &digest) {
+                entry.is_from_disk = true;
+            }
         }
         new
     }

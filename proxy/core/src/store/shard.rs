@@ -294,14 +294,18 @@ impl<W> Shard<W> {
         }
         let password = digest.password();
         let (mut removed, mut voids_failure, mut at) = (false, false, now);
-        for digest in password.in_each_version() {
-            if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
-                removed |= stored.live;
-                voids_failure = true;
-                // The success must invalidate the stored failure even if that came from a node whose clock is ahead.
-                at = at.max(stored.stamp.at());
+        if self.entries.has_name(name) {
+            for digest in password.in_each_version() {
+                if let Some(stored) = self.entries.stored(name, &digest, ttls.max_ttl, now) {
+                    removed |= stored.live;
+                    voids_failure = true;
+                    // The success must invalidate the stored failure even if that came from a node whose clock is
+                    // ahead.
+                    at = at.max(stored.stamp.at());
+                }
+                self.entries.remove(name, &digest);
             }
-            self.entries.remove(name, &digest);
+            self.entries.note_login(name, sent);
         }
         let news = self.names.succeeded(name, password, voids_failure, ttls.ttl, at);
         if news != SuccessNews::Nothing {
@@ -426,6 +430,9 @@ impl<W> Shard<W> {
         }
         let ttl = ttls.max_ttl;
         let VoidedFailures { purged, ended, succeeded: right } = self.apply_name_facts(&name);
+        if let Some(at) = after.successes[0].at.tick() {
+            self.entries.note_login(&name, at);
+        }
         let mut effects: Vec<StoreEffect> = right
             .into_iter()
             .map(|digest| StoreEffect::Succeeded {

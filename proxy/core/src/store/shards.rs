@@ -106,6 +106,11 @@ impl<W> Shards<W> {
         was((name, digest)) || previous.is_some_and(was)
     }
 
+    /// Returns true if this password was correct for the name, and another one has logged in since.
+    pub(crate) fn is_superseded(&self, credential: &Credential) -> bool {
+        credential.hashes().any(|(name, digest)| self.lock(&name).names.is_superseded(&name, &digest))
+    }
+
     /// Returns true if the store knows of any password that has been correct for this name.
     pub fn has_logged_in(&self, name: &NameKey) -> bool {
         self.lock(name).names.had_good_password(name)

@@ -1,8 +1,8 @@
 //! Reduces the cache's saved state to the records that may be written to a disk.
 //!
 //! A backup usually has the hashing key too, and the hashes are fast. So the disk gets no hash of a password that is
-//! correct, or that is one typo away from it. The disk does get the failures that a device repeats, as well as counts,
-//! blocks of sources, and flushes.
+//! correct, or that is one typo away from it. The disk does get the failures of [old passwords](super::old_passwords),
+//! as well as counts, blocks of sources, and flushes.
 
 use super::cache::BindCache;
 use super::fact::{Fact, FailureFact, NameFacts};
@@ -11,14 +11,14 @@ use super::merge::FailureStatus;
 use super::record::{AccountEvent, AccountFact, EventKind, FailedAttempt, GuessCount, PresentedPassword, RecordKey};
 use super::saved::Saved;
 use super::ttl::EventTime;
-use crate::account::decide;
+use crate::account::{PasswordVersion, decide};
 
 impl<W> BindCache<W> {
     /// Returns those records of `part` that `cache.stateFile` may contain.
     pub fn without_secrets(&self, part: Saved) -> Saved {
         let mut serial = 0_u16;
         let reduce = |fact| match fact {
-            Fact::Failure(failure) => self.is_old_password_of_device(&failure).then_some(Fact::Failure(failure)),
+            Fact::Failure(failure) => self.belongs_on_disk(&failure).then_some(Fact::Failure(failure)),
             Fact::Name(facts) => purges_of(&facts).map(Fact::Name),
             Fact::FlushedAll(_) => Some(fact),
             Fact::Account(AccountFact { record_key, event }) => {
@@ -27,36 +27,31 @@ impl<W> BindCache<W> {
                 Some(Fact::Account(AccountFact { record_key, event: AccountEvent { kind, ..event } }))
             }
         };
-        Saved { facts: part.facts.into_iter().filter_map(reduce).collect(), ..part }
+        let facts: Vec<Fact> = part.facts.into_iter().filter_map(reduce).collect();
+        Saved { old_passwords: self.old_passwords_among(&facts), facts, ..part }
     }
 
-    /// Returns true if a device has started to repeat a cached failure since the last call, so that the state file must
-    /// be rewritten to include it.
-    pub fn take_new_repeats(&self) -> bool {
-        (0..self.shards.count()).filter(|shard| self.shards.lock_at(*shard).entries.take_new_repeat()).count() > 0
-    }
-
-    fn is_old_password_of_device(&self, failure: &FailureFact) -> bool {
+    fn belongs_on_disk(&self, failure: &FailureFact) -> bool {
         let FailureFact { name, digest, stamp, .. } = failure;
         let shard = self.shards.lock(name);
         // A failure that has been invalidated is not saved: its password may be a new one that the user tried too
         // early.
-        let is_repeated = shard.entries.is_repeated(name, digest)
+        let is_old = shard.entries.belongs_on_disk(name, digest)
             && shard.names.status_of(name, digest, stamp.at()) == FailureStatus::Valid;
         let is_last_login =
             shard.names.replicated_facts(name).is_some_and(|facts| facts.successes[0].digest == digest.password());
         drop(shard);
-        is_repeated && !(is_last_login && self.may_still_be_correct(failure))
+        is_old && (!is_last_login || self.follows_change(failure))
     }
 
-    /// Returns true if the password of the name's last login may have failed only because the password backend was
-    /// down.
-    fn may_still_be_correct(&self, failure: &FailureFact) -> bool {
+    /// Returns true if the account's password has changed between its last login and this failure. Otherwise, the
+    /// password of that login may have failed only because of a lockout, an outage, or a move of the entry.
+    fn follows_change(&self, failure: &FailureFact) -> bool {
         let record = self.record_key_of(failure.name).map(|record_key| self.record(record_key));
-        match record.and_then(|record| record.version_of_last_success()) {
-            Some(then) => failure.password_version.is_none_or(|version| decide::is_same(version, then)),
-            None => self.suspects_outage(),
-        }
+        let versions = failure.password_version.zip(record.and_then(|record| record.version_of_last_success()));
+        versions.is_some_and(|(version, then)| {
+            !decide::is_same(version, then) && !decide::is_same(version, PasswordVersion::NO_ACCOUNT)
+        })
     }
 
     fn event_without_secrets(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bindproxy_core::account::AccountId;
 use bindproxy_core::store::record::{EventKind, FailedAttempt, PresentedPassword, RecordKey, SourceTag, Validity};
-use bindproxy_core::store::{BindCache, PasswordTag, Role};
+use bindproxy_core::store::{BindCache, LdapVersion, PasswordTag, Rejected, Role};
 
 use super::world::{World, policy};
 
@@ -61,9 +61,10 @@ fn gossip_from_a_rebooted_member_does_not_clear_the_failure_of_a_formerly_correc
     let mut world = World::new();
     world.succeed("cn=a", "former");
     world.pass(5);
-    for _ in 0..3 {
-        world.fail("cn=a", "former");
-    }
+    world.fail("cn=a", "former");
+    world.succeed("cn=a", "current");
+    let former = world.cache.hasher().credential(LdapVersion::V3, b"cn=a", b"former");
+    world.cache.note_rejection(&former, (b"former", b"former"), Rejected::AsIncorrect, world.now);
     let rebooted = BindCache::new(100, policy());
     restore(&rebooted, &world);
     gossip(&rebooted, &world.cache, &world);

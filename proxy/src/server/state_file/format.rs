@@ -1,7 +1,7 @@
 //! The contents of the state file. Pure.
 //!
 //! ```text
-//! header | nonce | encrypted: frames of facts, as between members | the host's clock | counts | a sample of the hashes | tag
+//! header | nonce | encrypted: frames of facts, as between members, and their marks | the host's clock | counts | a sample of the hashes | tag
 //! ```
 
 use std::borrow::Borrow;
@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, Tag, UnboundKey};
 use bindproxy_core::cluster::message::Message;
 use bindproxy_core::cluster::wire::{self, DecodeError, EncodeError, LENGTH_FIELD_BYTES, MAX_PUSH_BYTES};
-use bindproxy_core::store::{Fact, HashKey, Keys, LdapVersion, Role, Saved, SavedFile};
+use bindproxy_core::store::{Digest, Fact, HashKey, Keys, LdapVersion, NameKey, Role, Saved, SavedFile};
 use bindproxy_core::time::Tick;
 use bindproxy_status::UnreadReason;
 use thiserror::Error;
@@ -36,8 +36,12 @@ const HOST_CLOCK: [u8; 2] = [0xFE, 0];
 /// Kind and flags of the frame with the daily statistics, as JSON. Files of builds up to 0.5.0 lack it.
 const COUNTS: [u8; 2] = [0xFD, 0];
 /// Kind and flags of the empty frame that marks a file without hashes of known-good passwords. Such a file has only the
-/// failures that a device has repeated.
+/// failures of old passwords.
 const WITHOUT_SECRETS: [u8; 2] = [0xFC, 0];
+/// Kind and flags of a frame that marks failures as those of old passwords, each by the hashes of its name and its
+/// password. Files of releases up to 0.10.0 lack these frames.
+const OLD_PASSWORDS: [u8; 2] = [0xFB, 0];
+const OLD_PASSWORDS_PER_FRAME: usize = 1_024;
 /// A file is read in parts of this many cache records. The part's buffer is large enough for glibc to return it to the
 /// system when it is freed.
 const FACTS_PER_PART: usize = 32_768;
@@ -122,17 +126,25 @@ pub(super) fn write(
     let mut out = Encrypting::new(out, &file_key(key), nonce, HEADER);
     let mut host_clock = None;
     for part in parts {
-        let Saved { facts, at, host_time, by } = part.borrow();
+        let Saved { facts, old_passwords, at, host_time, by } = part.borrow();
         write_facts(facts, *at, &mut out)?;
+        for marked in old_passwords.chunks(OLD_PASSWORDS_PER_FRAME) {
+            let hashes = marked.iter().flat_map(|(name, digest)| [name.0, digest.0]).flatten();
+            write_frame(&OLD_PASSWORDS.into_iter().chain(hashes).collect::<Vec<u8>>(), &mut out)?;
+        }
         host_clock = Some([&HOST_CLOCK[..], &host_time.0.to_le_bytes(), &[u8::from(*by == Role::Member)]].concat());
     }
     let counts = counts().and_then(|counts| serde_json::to_vec(&counts).ok()).map(|json| [&COUNTS[..], &json].concat());
     let mark = (extent == Extent::WithoutSecrets).then(|| WITHOUT_SECRETS.to_vec());
     for frame in [host_clock, counts, mark, Some(sample(key))].into_iter().flatten() {
-        out.write(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes())?;
-        out.write(&frame)?;
+        write_frame(&frame, &mut out)?;
     }
     Ok(out.finish()?)
+}
+
+fn write_frame(frame: &[u8], out: &mut Encrypting<impl Write>) -> Result<(), SealError> {
+    out.write(&u32::try_from(frame.len()).map_err(|_| EncodeError::TooLong)?.to_le_bytes())?;
+    Ok(out.write(frame)?)
 }
 
 /// There is one frame even without any cache records, because it carries the time at which the file was written.
@@ -162,7 +174,7 @@ pub(super) fn nonce_of(mut file: impl io::Read) -> io::Result<[u8; NONCE_LEN]> {
     file.read_exact(&mut nonce).map(|()| nonce)
 }
 
-fn joined(SavedFile { mut saved, more, repeated: _ }: SavedFile) -> Saved {
+fn joined(SavedFile { mut saved, more, from_disk: _ }: SavedFile) -> Saved {
     saved.facts.extend(more.into_iter().flatten());
     saved
 }
@@ -203,6 +215,7 @@ pub fn facts_in(frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<Saved,
 
 fn parts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<SavedFile, Unreadable> {
     let mut parts: Vec<Vec<Fact>> = Vec::new();
+    let mut old_passwords = Vec::new();
     let mut at = Tick::default();
     let mut host_clock = None;
     while let Some(length) = wire::frame_length(frames)? {
@@ -214,6 +227,10 @@ fn parts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<SavedF
         }
         if let Some(body) = frame.strip_prefix(&HOST_CLOCK) {
             host_clock = Some(read_host_clock(body).ok_or(DecodeError::Truncated)?);
+        }
+        if let Some(body) = frame.strip_prefix(&OLD_PASSWORDS) {
+            let (marked, _) = body.as_chunks().0.as_chunks();
+            old_passwords.extend(marked.iter().map(|&[name, digest]| (NameKey(name), Digest(digest))));
         }
         if let Message::Facts { sent, facts } = wire::decode(frame)? {
             at = at.max(sent);
@@ -230,8 +247,8 @@ fn parts_in(mut frames: &[u8], key: &[u8; 32], host_time: Tick) -> Result<SavedF
     if written > host_time.after(CLOCK_SET_BACK) {
         return Err(Unreadable::FromTheFuture);
     }
-    let saved = Saved { facts: Vec::new(), at, host_time: written, by };
-    Ok(SavedFile { saved, more: parts, repeated: Vec::new() })
+    let saved = Saved { facts: Vec::new(), old_passwords, at, host_time: written, by };
+    Ok(SavedFile { saved, more: parts, from_disk: Vec::new() })
 }
 
 fn read_host_clock(body: &[u8]) -> Option<(Tick, Role)> {

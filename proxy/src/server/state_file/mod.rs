@@ -228,7 +228,7 @@ impl StateFile {
             Self::release(&mut taken_over);
             self.gate.mark_dirty();
         }
-        if self.gate.cache().take_new_repeats() {
+        if self.gate.cache().take_disk_changes() {
             self.gate.mark_dirty();
         }
         let mut urgency = None;
@@ -341,13 +341,9 @@ impl StateFile {
         if extent == Extent::Complete {
             return file;
         }
-        let repeated = file.facts().filter_map(|fact| match fact {
-            Fact::Failure(failure) => Some((failure.name, failure.digest)),
-            Fact::Name(_) | Fact::FlushedAll(_) | Fact::Account(_) => None,
-        });
-        let repeated = repeated.collect();
+        let from_disk = file.facts().filter_map(Fact::failed_login).collect();
         let copy = memory.and_then(|folder| self.read(&folder.copy_for(&nonce), keys).ok());
-        SavedFile { repeated, ..copy.map_or(file, |copy| copy.file) }
+        SavedFile { from_disk, ..copy.map_or(file, |copy| copy.file) }
     }
 
     fn restore(&self, saved: SavedFile) {

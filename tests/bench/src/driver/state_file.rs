@@ -113,7 +113,8 @@ fn file_with_failures(key: &[u8; 32]) -> Result<Vec<u8>> {
         let verdict = Arc::clone(&verdict);
         Fact::Failure(FailureFact { name, digest, stamp, expires, level: 1, password_version: None, verdict })
     };
-    let saved = Saved { facts: (0..FAILURES).map(failure).collect(), at: now, host_time: now, by: Role::Single };
+    let facts = (0..FAILURES).map(failure).collect();
+    let saved = Saved { facts, old_passwords: Vec::new(), at: now, host_time: now, by: Role::Single };
     Ok(format::seal(&saved, key, [0; 12])?)
 }
 

@@ -109,6 +109,9 @@ impl<D: Driver> FlowContext<'_, D> {
         }
         if let Some(class) = class {
             self.record_answer(&answered, class, &mut settled.effects);
+            if class.is_wrong() {
+                self.note_failure(&answered);
+            }
             self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(&answered, class));
         }
         self.out.add(settled);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::lockout::is_locked;
+use super::old_password::note_rejection;
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{AccountRead, Screening, first_screening, needs_place};
 use super::shadow::Shadow;
@@ -13,7 +14,7 @@ use crate::account::decide::{self, CurrentVersion, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
 use crate::decision::ask_coordinator::CoordinatorAnswer;
 use crate::decision::step::{Driver, FlowError, Output, Protection, RefusalReason, Step};
-use crate::store::{CachedFailure, Credential, Decision, Lease, Release, Source, StoredFailure, Verdict};
+use crate::store::{CachedFailure, Credential, Decision, Lease, Rejected, Release, Source, StoredFailure, Verdict};
 use crate::time::Tick;
 
 /// What the negative cache says about a bind.
@@ -112,13 +113,14 @@ fn look_up<D: Driver>(
         out.effects.extend(cache.align_keys(credential, now));
     }
     let (last, mut reached_threshold) = (protection.reread_after.and_then(|_| last_read(driver, credential)), None);
-    let mut has_failed_before = false;
-    let holds = |StoredFailure { password_version, hits, long_lived_since }| {
+    let (mut has_failed_before, mut is_proof) = (false, false);
+    let holds = |StoredFailure { password_version, hits, long_lived_since, proves_old_password }| {
         // Shadow mode forwards every bind anyway, and its report assumes that the cache has prevented the lockout.
         if is_locked_out && !protection.is_shadow {
             return Some(false);
         }
         has_failed_before = true;
+        is_proof = proves_old_password;
         let within = protection.reread_after?;
         // `hits` includes neither the failure itself nor this attempt, so the password has been sent `hits + 2` times.
         reached_threshold = last.and_then(|it| it.threshold.failures()).filter(|it| *it == hits.saturating_add(2));
@@ -132,6 +134,9 @@ fn look_up<D: Driver>(
     };
     if protection.is_shadow {
         let (is_remembered, lease) = cache.decide_in_shadow(credential, source, holds, now);
+        if is_remembered && is_proof {
+            note_rejection(driver, credential, Rejected::AsIncorrect, now);
+        }
         let shadow = if is_remembered { Shadow::WouldAnswerFromCache } else { Shadow::WouldForward };
         return LookedUp::Leads { lease, shadow, has_failed_before };
     }
@@ -140,6 +145,9 @@ fn look_up<D: Driver>(
         Decision::Answer(verdict) => {
             if let Some(threshold) = reached_threshold {
                 out.effects.extend(mark_stale_if_from_device(cache, credential, driver.request().secret, threshold));
+            }
+            if is_proof {
+                note_rejection(driver, credential, Rejected::AsIncorrect, now);
             }
             LookedUp::Remembered(verdict)
         }
@@ -311,6 +319,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let (cache, credential, now) = (self.cache, &self.flow.credential, self.now);
         if decision.refuses() {
             cache.confirm(credential, decision == RetryDecision::StillWrong, now);
+            note_rejection(self.driver, credential, Rejected::AsIncorrect, now);
             let threshold = read.and_then(Read::policy).map(|policy| policy.max_failures);
             self.out
                 .effects

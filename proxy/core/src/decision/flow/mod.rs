@@ -26,6 +26,7 @@ mod judgment;
 mod learn;
 mod lockout;
 mod lookup;
+mod old_password;
 mod refusal;
 mod screen;
 mod shadow;

@@ -10,6 +10,7 @@ mod guess_count;
 mod guess_limit;
 mod guess_queue;
 mod lockout;
+mod old_passwords;
 mod parallel;
 mod site;
 mod slow_binds;

@@ -102,6 +102,11 @@ impl Site {
         site
     }
 
+    /// Returns a site without account state tracking, in front of OpenLDAP.
+    pub(super) fn cache_alone() -> Self {
+        Self { protection: Protection::default(), ..Self::reading(Kind::OpenLdap, 5) }
+    }
+
     pub(super) fn soft(kind: Kind, threshold: u32) -> Self {
         let mut site = Self::reading(kind, threshold);
         site.protection.soft_lockout = Some(SoftLockout::default());

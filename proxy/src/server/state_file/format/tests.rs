@@ -11,7 +11,8 @@ const NONCE: [u8; NONCE_LEN] = [9; NONCE_LEN];
 /// Returns the saved state of a member whose cluster clock is a day ahead of its host's clock.
 fn facts() -> Saved {
     let facts = vec![Fact::FlushedAll(EventTime::at(Tick(7))); 3];
-    Saved { facts, at: NOW.after(Duration::from_secs(86_400)), host_time: NOW, by: Role::Member }
+    let old_passwords = vec![(NameKey([3; 16]), Digest([4; 16])); 2];
+    Saved { facts, old_passwords, at: NOW.after(Duration::from_secs(86_400)), host_time: NOW, by: Role::Member }
 }
 
 fn sealed() -> Vec<u8> {

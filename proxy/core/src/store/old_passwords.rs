@@ -1,0 +1,133 @@
+//! Decides which failures are of *old passwords*, the only ones whose hashes may be written to a disk.
+//!
+//! That a password fails repeatedly does not make it old. An application that tries two DN patterns fails with the
+//! current password at every login, and so does a phone at a locked account. A failure is therefore marked only if:
+//!
+//! - the name has logged in with another password since, and the failed one was then rejected again,
+//! - the password is known to have been replaced, or
+//! - the directory has counted it for an existing account, and it is still sent an hour later.
+
+use std::time::Duration;
+
+use super::cache::BindCache;
+use super::entries::{Entries, Failure};
+use super::key::{Credential, Digest, NameKey};
+use super::rotation::Hashes;
+use super::trust::ends_with_code;
+use crate::account::decide::for_ttl;
+use crate::time::Tick;
+
+/// A password that is still sent this long after the directory has counted its failure is stored in a device.
+const RECURRENCE_MINUTES: u8 = 60;
+/// A failure that a state file has without the mark of an old password stays on the disk until it has this age.
+pub(super) const MAX_AGE_WITHOUT_MARK: Duration = Duration::from_secs(86_400);
+
+/// How far a failure is from being marked as that of an old password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Proof {
+    Missing,
+    /// Another rejection completes the proof, if it comes at least this long after the failure's latest attempt.
+    AwaitsRepeat {
+        minutes: u8,
+    },
+    Complete,
+}
+
+/// Why a bind was rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rejected {
+    AsIncorrect,
+    /// The password was correct until it was replaced.
+    AsReplaced,
+}
+
+impl Proof {
+    /// Returns the proof after `failure`, which came `elapsed` after the previous one.
+    pub(super) fn after(self, failure: &Failure<'_>, elapsed: Duration) -> Self {
+        match self {
+            Self::Missing if was_counted(failure) => Self::AwaitsRepeat { minutes: RECURRENCE_MINUTES },
+            Self::AwaitsRepeat { minutes } => {
+                let elapsed = u8::try_from(elapsed.as_secs() / 60).unwrap_or(u8::MAX);
+                Self::AwaitsRepeat { minutes: minutes.saturating_sub(elapsed) }
+            }
+            Self::Missing | Self::Complete => self,
+        }
+    }
+
+    /// Returns true if a rejection completes the proof for a failure whose latest attempt began at `failed_at`.
+    #[inline]
+    pub(super) fn is_due(self, failed_at: Tick, now: Tick) -> bool {
+        matches!(self, Self::AwaitsRepeat { minutes } if now.0 >= failed_at.0 + u64::from(minutes) * 60_000)
+    }
+}
+
+/// Only a counted failure lasts until the password changes. FreeIPA also counts the correct password of an account that
+/// has no grace login left.
+fn was_counted(failure: &Failure<'_>) -> bool {
+    failure.password_version.is_some_and(|it| it != for_ttl(it)) && !failure.verdict.has_no_grace_login()
+}
+
+impl Entries {
+    /// Notes that the name has logged in at `at`, with a password that has no failure.
+    pub(super) fn note_login(&mut self, name: &NameKey, at: Tick) {
+        self.update_name(name, |entry| {
+            if entry.proof != Proof::Complete && entry.stamp().at() <= at {
+                entry.proof = Proof::AwaitsRepeat { minutes: 0 };
+            }
+        });
+    }
+
+    pub(super) fn is_old_password(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.get(name, digest).is_some_and(|entry| entry.proof == Proof::Complete)
+    }
+
+    pub(super) fn mark_old_password(&mut self, name: &NameKey, digest: &Digest) {
+        let Some(entry) = self.get_mut(name, digest).filter(|entry| entry.proof != Proof::Complete) else { return };
+        entry.proof = Proof::Complete;
+        self.has_disk_changes = true;
+    }
+
+    pub(super) fn belongs_on_disk(&self, name: &NameKey, digest: &Digest) -> bool {
+        self.get(name, digest).is_some_and(|entry| entry.proof == Proof::Complete || entry.is_from_disk)
+    }
+}
+
+impl<W> BindCache<W> {
+    /// Marks the password's failure if this rejection proves that the password is old. `secret` is what was hashed.
+    ///
+    /// A hash of more than the password is never marked. With a control or a one-time code, a bind fails although its
+    /// password is the current one, and an attacker can guess the rest.
+    pub fn note_rejection(
+        &self,
+        credential: &Credential,
+        (password, secret): (&[u8], &[u8]),
+        why: Rejected,
+        now: Tick,
+    ) {
+        let has_more_than_password = secret != password || ends_with_code(password);
+        for (name, digest) in credential.hashes() {
+            let entries = &mut self.shards.lock(&name).entries;
+            let Some(entry) = entries.get_mut(&name, &digest) else { continue };
+            if has_more_than_password {
+                entry.proof = Proof::Missing;
+            } else if why == Rejected::AsReplaced || entry.proof.is_due(entry.stamp().at(), now) {
+                entries.mark_old_password(&name, &digest);
+            }
+        }
+    }
+
+    /// Gives the copy of a failure the mark of its original.
+    pub(super) fn copy_mark(&self, from: Hashes, to: Hashes) {
+        let is_old = self.shards.lock(&from.0).entries.is_old_password(&from.0, &from.1);
+        if is_old {
+            self.shards.lock(&to.0).entries.mark_old_password(&to.0, &to.1);
+        }
+    }
+
+    /// Returns true if, since the last call, a failure has begun or ceased to belong in the state file although the
+    /// cache has not changed otherwise.
+    pub fn take_disk_changes(&self) -> bool {
+        let take = |shard| std::mem::take(&mut self.shards.lock_at(shard).entries.has_disk_changes);
+        (0..self.shards.count()).filter(|shard| take(*shard)).count() > 0
+    }
+}
