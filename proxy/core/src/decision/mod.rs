@@ -16,6 +16,7 @@ mod exhaustive;
 pub mod flow;
 pub mod judge;
 mod locked_accounts;
+mod locked_flow;
 pub mod login_queue;
 pub mod step;
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::store::record::{Record, RecordKey};
 impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn admit(&mut self) -> Step<D::Ticket> {
         self.flow.admission.is_last_good = self.cache.shards().is_last_good(&self.flow.credential);
-        if !self.flow.admission.is_locked_out && self.is_sprayed() {
+        if self.is_sprayed() {
             return self.refuse(self.refusal(None), RefusalReason::Sprayed);
         }
         if self.flow.protection.reads_accounts() {
@@ -128,9 +128,6 @@ impl<D: Driver> FlowContext<'_, D> {
     fn judge_before_read(&mut self) -> Step<D::Ticket> {
         if let Some(step) = self.screen_before_read() {
             return step;
-        }
-        if self.flow.admission.is_locked_out {
-            return self.prepare_at_lockout();
         }
         let (name, is_last_good) = (self.flow.credential.name, self.flow.admission.is_last_good);
         let record_key = match self.flow.admission.record_key {

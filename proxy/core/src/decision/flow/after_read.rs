@@ -17,30 +17,40 @@ use crate::store::PasswordTags;
 use crate::store::record::{Record, RecordKey};
 
 /// The account and the password that a read has identified.
-struct Identified {
-    record_key: RecordKey,
-    password: PasswordTags,
-    current_version: Option<CurrentVersion>,
+#[derive(Clone, Copy)]
+pub(super) struct Identified {
+    pub(super) record_key: RecordKey,
+    pub(super) password: PasswordTags,
+    pub(super) current_version: Option<CurrentVersion>,
 }
 
 impl<D: Driver> FlowContext<'_, D> {
     /// Continues with what the directory says about the account.
     pub(super) fn judge_after_read(&mut self, read: Read) -> Step<D::Ticket> {
-        let was_locked_out = self.flow.admission.is_locked_out;
-        let Identified { record_key, password, current_version } = self.record_read(&read);
-        if was_locked_out
-            && !self.flow.admission.is_locked_out
-            && let Some(refusal) = self.refuse_after_lockout(&read, current_version)
-        {
-            return refusal;
+        let identified = self.record_read(&read);
+        self.go_on_after_read(identified, read)
+    }
+
+    pub(super) fn go_on_after_read(&mut self, identified: Identified, read: Read) -> Step<D::Ticket> {
+        match self.lockout_in(&read) {
+            Some(account) if !self.flow.protection.is_shadow => self.go_on_at_lockout(account, Some(read)),
+            // Shadow mode sends every bind anyway, and needs the judge for its report.
+            locked_account => {
+                self.flow.admission.locked_account = locked_account;
+                self.judge(identified, read)
+            }
         }
+    }
+
+    fn judge(
+        &mut self,
+        Identified { record_key, password, current_version }: Identified,
+        read: Read,
+    ) -> Step<D::Ticket> {
         if let Some(step) = record_key.account().and_then(|account| self.screen(account, AccountRead::Fresh)) {
             return step;
         }
         let record = self.cache.record(record_key);
-        if self.flow.admission.is_locked_out && !self.flow.protection.is_shadow {
-            return self.send_at_lockout(record_key, &record, read);
-        }
         let evidence = self.evidence(record_key, &record, password, &read, current_version);
         let class = classify(&evidence);
         self.flow.admission.judgment.update(Basis::Read(class));
@@ -49,11 +59,6 @@ impl<D: Driver> FlowContext<'_, D> {
         let is_retry = evidence.deserves_retry();
         if is_retry && let Some(step) = self.wait_for_budget(record_key) {
             return step;
-        }
-        // Without soft lockout, the other members hold the mutex for this one password while they send it, not the
-        // mutex for the account's failure budget.
-        if was_locked_out && !is_retry && !self.has_soft_lockout() {
-            self.flow.admission.lock = None;
         }
         if let Some(step) = self.wait_before_ruling(class, record_key, &record, password, &read) {
             self.keep_read_for_lock(&step, read);
@@ -101,11 +106,10 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     /// Stores what the read shows about the account: its password version, failures, and password changes.
-    fn record_read(&mut self, read: &Read) -> Identified {
+    pub(super) fn record_read(&mut self, read: &Read) -> Identified {
         let name = self.flow.credential.name;
         let current_version = self.accounts.note(self.cache, name, read, self.now);
         self.flow.admission.is_account_locked = read.state().is_some_and(|state| state.lock.is_in_force());
-        self.note_lockout(read);
         let known = self.flow.admission.record_key.map(|(record_key, _)| record_key);
         let record_key =
             read.record_key(name).or(known).unwrap_or_else(|| self.accounts.record_key_without_read(self.cache, name));

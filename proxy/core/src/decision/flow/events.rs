@@ -203,7 +203,7 @@ impl<D: Driver> FlowContext<'_, D> {
         });
         // A password that bypassed the cache because the account was locked may still have its earlier failure in the
         // cache.
-        let has_skipped_cache = self.flow.admission.is_locked_out && learned.is_none();
+        let has_skipped_cache = self.flow.is_at_lockout() && learned.is_none();
         let identical =
             earlier.filter(|(at, it)| (*at >= sent.at || has_skipped_cache) && it.presented.version == version);
         if let Some((_, identical)) = identical.filter(|(_, identical)| identical.validity != Validity::ThisNameOnly) {

@@ -88,9 +88,10 @@ impl<D: Driver> FlowContext<'_, D> {
             Outcome::Verdict { verdict, upstream: _ } => (Some(verdict.code()), verdict.has_no_grace_login()),
             Outcome::Fault => (None, false),
         };
-        self.flow.may_be_locked = code.is_some_and(|code| code != code::SUCCESS) && self.may_be_locked();
-        if self.flow.admission.is_locked_out && code == Some(code::SUCCESS) {
-            self.note_login_at_lockout();
+        self.flow.may_be_locked =
+            code.is_some_and(|code| code != code::SUCCESS) && self.flow.may_be_locked_in(self.cache);
+        if let (Some(account), Some(code::SUCCESS)) = (self.flow.admission.locked_account, code) {
+            self.accounts.locked.note_login(account, self.now);
         }
         let is_idle_lock = is_idle_lock(&outcome, after);
         let answered = Answered { sent, after, refused, is_for_expiry };

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::lockout::is_locked;
+use super::lockout::{LockedStage, locked_account};
 use super::old_password::note_rejection;
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{AccountRead, Screening, first_screening, needs_place};
 use super::shadow::Shadow;
 use super::{Admission, FirstLookup, Flow, FlowContext, Stage, waiter};
+use crate::account::AccountId;
 use crate::account::decide::{self, CurrentVersion, RetryDecision};
 use crate::decision::accounts::{LastRead, Read};
 use crate::decision::ask_coordinator::CoordinatorAnswer;
@@ -53,22 +54,24 @@ impl Flow {
                 return FirstLookup::Open(flow, step);
             }
         };
-        let is_locked_out = is_locked(driver, credential, &protection, now);
-        let lookup = match look_up(driver, credential, source, &protection, is_locked_out, now, out) {
+        let locked_account = locked_account(driver, credential, &protection, now);
+        let lookup = match look_up(driver, credential, source, &protection, locked_account, now, out) {
             LookedUp::Remembered(verdict) => return FirstLookup::Remembered(verdict),
             open => open,
         };
         let mut flow = Self::new(credential, source, protection);
-        flow.admission.is_locked_out = is_locked_out;
         // The guess limit's queue has stayed locked since it was found to have room, so that binds on other threads
         // cannot all take its last place.
         if let Some((account, record, queue)) = passed {
             flow.admission.screened = Some(account);
-            if matches!(lookup, LookedUp::Leads { .. }) && needs_place(driver, &flow, account, &record) {
+            if matches!(lookup, LookedUp::Leads { .. })
+                && needs_place(driver, &flow, account, &record, locked_account.is_some())
+            {
                 flow.place = Some(queue.enter(source.tag(), || driver.new_waiter().0));
             }
         }
-        let step = FlowContext { flow: &mut flow, driver, cache, accounts, now, out }.on_looked_up(lookup);
+        let step =
+            FlowContext { flow: &mut flow, driver, cache, accounts, now, out }.on_looked_up(lookup, locked_account);
         FirstLookup::Open(flow, step)
     }
 
@@ -100,7 +103,7 @@ fn look_up<D: Driver>(
     credential: &Credential,
     source: Source,
     protection: &Protection,
-    is_locked_out: bool,
+    locked_account: Option<AccountId>,
     now: Tick,
     out: &mut Output<D::Waiter>,
 ) -> LookedUp<D::Ticket> {
@@ -112,13 +115,13 @@ fn look_up<D: Driver>(
     if credential.previous.is_some() {
         out.effects.extend(cache.align_keys(credential, now));
     }
+    // Shadow mode forwards every bind anyway, and its report assumes that the cache has prevented the lockout.
+    if locked_account.is_some() && !protection.is_shadow {
+        return skip_cache(driver, credential, source, now);
+    }
     let (last, mut reached_threshold) = (protection.reread_after.and_then(|_| last_read(driver, credential)), None);
     let (mut has_failed_before, mut is_proof) = (false, false);
     let holds = |StoredFailure { password_version, hits, long_lived_since, proves_old_password }| {
-        // Shadow mode forwards every bind anyway, and its report assumes that the cache has prevented the lockout.
-        if is_locked_out && !protection.is_shadow {
-            return Some(false);
-        }
         has_failed_before = true;
         is_proof = proves_old_password;
         let within = protection.reread_after?;
@@ -156,33 +159,49 @@ fn look_up<D: Driver>(
     }
 }
 
+/// Takes the lease or waits for an identical bind, even if the password has a cached failure.
+#[cold]
+fn skip_cache<D: Driver>(driver: &D, credential: &Credential, source: Source, now: Tick) -> LookedUp<D::Ticket> {
+    let mut ticket = None;
+    match driver.cache().decide_by_state(credential, source, |_| Some(false), now, || waiter(driver, &mut ticket)) {
+        Decision::Lead(lease) => LookedUp::Leads { lease, shadow: Shadow::Off, has_failed_before: false },
+        Decision::Wait | Decision::Answer(_) => LookedUp::Waits(ticket),
+    }
+}
+
 impl<D: Driver> FlowContext<'_, D> {
     /// Looks up a bind that the guess limit has kept waiting. The hashing key may have been rotated meanwhile.
     pub(super) fn look_up_again(&mut self) -> Step<D::Ticket> {
         let request = self.driver.request();
         self.flow.credential = self.cache.hasher().credential(request.version, request.name, request.secret);
-        let is_locked_out = is_locked(self.driver, &self.flow.credential, &self.flow.protection, self.now);
-        self.flow.admission.is_locked_out = is_locked_out;
         let Flow { credential, source, protection, .. } = &*self.flow;
-        let lookup = look_up(self.driver, credential, *source, protection, is_locked_out, self.now, self.out);
-        self.on_looked_up(lookup)
+        let locked_account = locked_account(self.driver, credential, protection, self.now);
+        let lookup = look_up(self.driver, credential, *source, protection, locked_account, self.now, self.out);
+        self.on_looked_up(lookup, locked_account)
     }
 
     #[inline]
-    fn on_looked_up(&mut self, lookup: LookedUp<D::Ticket>) -> Step<D::Ticket> {
+    fn on_looked_up(&mut self, lookup: LookedUp<D::Ticket>, locked_account: Option<AccountId>) -> Step<D::Ticket> {
         match lookup {
             LookedUp::Remembered(verdict) => self.refuse(verdict, RefusalReason::StillWrong),
             LookedUp::Leads { lease, shadow, has_failed_before } => {
                 self.flow.is_second_try = has_failed_before
                     && self.cache.is_second_try(lease.credential(), self.now)
-                    && !self.may_be_locked();
+                    && !self.flow.may_be_locked_in(self.cache);
                 self.flow.lease = Some(lease);
                 self.flow.shadow = shadow;
-                self.lead()
+                match locked_account {
+                    Some(account) => self.go_on_at_lockout(account, None),
+                    None => self.lead(),
+                }
             }
             LookedUp::Waits(Some(ticket)) => {
                 self.leave_queue();
-                self.flow.stage = Stage::AwaitingIdentical;
+                self.flow.admission.locked_account = locked_account;
+                self.flow.stage = match locked_account {
+                    Some(_) => Stage::AtLockout(LockedStage::AwaitingIdentical),
+                    None => Stage::AwaitingIdentical,
+                };
                 Step::AwaitIdentical(ticket)
             }
             LookedUp::Waits(None) => self.fail(FlowError::NoDirectory),
@@ -191,7 +210,7 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Continues as the one bind that may ask the directory (it holds the lease), while identical binds wait for it.
     fn lead(&mut self) -> Step<D::Ticket> {
-        if self.flow.protection.is_shadow || self.flow.admission.is_locked_out {
+        if self.flow.protection.is_shadow {
             return self.admit();
         }
         if self.flow.protection.reads_accounts()
@@ -209,11 +228,10 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Returns the step that asks for permission to forward the bind, if another member coordinates the name. A
     /// password that logs in constantly skips this step, or each login of a busy service would wait for the previous
-    /// one. During a lockout, every password skips it, or the coordinator would answer from its cache.
+    /// one.
     fn ask_coordinator(&mut self) -> Option<Step<D::Ticket>> {
         let credential = &self.flow.credential;
         if !self.driver.is_owned_by_peer(credential)
-            || self.flow.admission.is_locked_out
             || self.cache.shards().has_just_succeeded_again(credential, self.now)
         {
             return None;
@@ -227,23 +245,22 @@ impl<D: Driver> FlowContext<'_, D> {
             None | Some(Release::Turn) => Step::Fail(FlowError::TimedOut),
             Some(Release::Answer(verdict)) => self.refuse(verdict, RefusalReason::Coalesced),
             Some(Release::Forward(lease)) => {
-                self.flow.credential = *lease.credential();
-                self.flow.lease = Some(lease);
-                // The identical bind that this one waited for may have logged in, which shows that the account is not
-                // locked.
-                let Flow { credential, protection, admission, .. } = &mut *self.flow;
-                admission.is_locked_out =
-                    admission.is_locked_out && is_locked(self.driver, credential, protection, self.now);
-                self.ask_coordinator().unwrap_or_else(|| self.after_waiting())
+                self.take_lease(lease);
+                self.retry()
             }
         }
+    }
+
+    pub(super) fn take_lease(&mut self, lease: Lease) {
+        self.flow.credential = *lease.credential();
+        self.flow.lease = Some(lease);
     }
 
     /// Continues after an account read that checked whether a cached failure is still valid.
     pub(super) fn on_rechecked(&mut self, remembered: CachedFailure, read: Option<&Read>) -> Step<D::Ticket> {
         let current = read.and_then(|read| self.note_recheck(read));
-        if self.flow.admission.is_locked_out {
-            return self.admit();
+        if let Some(account) = read.and_then(|read| self.lockout_in(read)) {
+            return self.go_on_at_lockout(account, None);
         }
         self.refuse_if_still_wrong(remembered, read, current).unwrap_or_else(|| self.retry())
     }
@@ -259,16 +276,14 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(read) = read {
             self.note_recheck(read);
         }
-        if self.flow.admission.is_locked_out {
-            return self.admit();
+        if let Some(account) = read.and_then(|read| self.lockout_in(read)) {
+            return self.go_on_at_lockout(account, None);
         }
         self.refuse_unless_reset(verdict, sent, read).unwrap_or_else(|| self.retry())
     }
 
     fn note_recheck(&mut self, read: &Read) -> Option<CurrentVersion> {
-        let current = self.accounts.note(self.cache, self.flow.credential.name, read, self.now);
-        self.note_lockout(read);
-        current
+        self.accounts.note(self.cache, self.flow.credential.name, read, self.now)
     }
 
     fn retry(&mut self) -> Step<D::Ticket> {

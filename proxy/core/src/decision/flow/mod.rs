@@ -6,6 +6,8 @@
 //! ```text
 //! screen ── the source is stopped ────────────────────────────────► refuse
 //!    ▼ (after waiting behind uncounted guesses)
+//! the account is locked ──► lock ──► read ──► send, whatever the password
+//!    ▼
 //! look up ── remembered ──────────────────────────────────────────► refuse
 //!    ├─ an identical bind is in flight: await it ─────────────────► refuse, or go on
 //!    ├─ remembered, but the account may have changed: read ───────► refuse, or go on
@@ -27,6 +29,7 @@ mod learn;
 mod lockout;
 mod lookup;
 mod old_password;
+mod possible_lockout;
 mod refusal;
 mod screen;
 mod shadow;
@@ -38,6 +41,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::judgment::Judgment;
+use self::lockout::LockedStage;
 use self::screen::AccountRead;
 use self::shadow::Shadow;
 use self::slow_bind::UnansweredFailure;
@@ -65,7 +69,7 @@ pub struct Flow {
     protection: Protection,
     admission: Admission,
     is_second_try: bool,
-    /// See [`FlowContext::may_be_locked`]. It is set when the directory rejects the bind.
+    /// See [`Self::may_be_locked_in`]. It is set when the directory rejects the bind.
     may_be_locked: bool,
     shadow: Shadow,
     /// The right to ask the directory. Identical binds wait for as long as the flow holds it.
@@ -97,8 +101,8 @@ struct Admission {
     judgment: Judgment,
     /// True if the last read has shown that the directory has locked the account.
     is_account_locked: bool,
-    /// True while the bind is handled as one at a locked account ([`lockout`]).
-    is_locked_out: bool,
+    /// Set while the bind is in the flow for locked accounts ([`lockout`]), and after that flow has sent it.
+    locked_account: Option<AccountId>,
     /// The record of the account, and the password's hashes in it. `None` for a routine login, which needs no record.
     record_key: Option<(RecordKey, PasswordTags)>,
     lock: Option<AccountLock>,
@@ -157,6 +161,7 @@ enum Stage {
     Locking(Option<Box<Read>>),
     TakingSlot,
     ReadingBefore,
+    AtLockout(LockedStage),
     Sent(Forwarded),
     ReadingAfter {
         sent: Forwarded,
@@ -215,6 +220,15 @@ impl Flow {
         self.is_second_try
     }
 
+    /// Returns true if the session must not do anything for this bind that depends on whether its password was correct.
+    pub fn hides_correct_password(&self) -> bool {
+        self.is_at_lockout() || self.may_be_locked
+    }
+
+    fn is_at_lockout(&self) -> bool {
+        self.admission.locked_account.is_some()
+    }
+
     /// Returns true if the flow is searching for the account again after the rejection of a name that has no account.
     pub fn has_no_account(&self) -> bool {
         matches!(&self.stage, Stage::ReadingAfter { sent, .. } if sent.has_no_account())
@@ -257,6 +271,7 @@ impl Flow {
             (Stage::Locking(read), StepResult::LockedWithoutWaiting) => bind.on_locked_at_once(read),
             (Stage::TakingSlot, StepResult::Slot(result, rate)) => bind.on_slot_taken(result, rate),
             (Stage::ReadingBefore, StepResult::Read(Some(read))) => bind.judge_after_read(read),
+            (Stage::AtLockout(stage), happened) => bind.advance_at_lockout(stage, happened),
             (Stage::Sent(sent), StepResult::Answered(Outcome::Verdict { verdict, upstream }))
                 if bind.needs_read(&sent, &verdict) =>
             {
@@ -476,6 +491,7 @@ impl Flow {
         let lease = self.lease.as_ref().map(Lease::is_shared);
         let waited_out_change = self.admission.waited_out_change.map(|(version, _)| (version, DirectoryTime(0)));
         let known = (mem::discriminant(&self.stage), Admission { waited_out_change, ..self.admission }, lease, before);
-        (known, sent.map(|sent| sent.spent), self.place.is_some())
+        let at_lockout = if let Stage::AtLockout(stage) = self.stage { Some(stage) } else { None };
+        (known, at_lockout, sent.map(|sent| sent.spent), self.place.is_some())
     }
 }

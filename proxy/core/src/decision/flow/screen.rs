@@ -85,11 +85,17 @@ pub(super) fn account_of<D: Driver>(driver: &D, credential: &Credential) -> Opti
 }
 
 /// Returns true if this bind may be throttled and counted as a guess, so that later binds of the account must not
-/// overtake it.
+/// overtake it. At a locked account, that must not depend on the password.
 #[inline]
-pub(super) fn needs_place<D: Driver>(driver: &D, flow: &Flow, account: AccountId, record: &Record) -> bool {
+pub(super) fn needs_place<D: Driver>(
+    driver: &D,
+    flow: &Flow,
+    account: AccountId,
+    record: &Record,
+    is_locked: bool,
+) -> bool {
     let credential = &flow.credential;
-    if flow.admission.is_locked_out {
+    if is_locked {
         return can_be_blocked(driver, credential);
     }
     if driver.cache().shards().is_last_good(credential) || !can_be_blocked(driver, credential) {
@@ -127,7 +133,7 @@ impl<D: Driver> FlowContext<'_, D> {
             return Some(step);
         }
         self.flow.admission.screened = Some(account);
-        if !needs_place(self.driver, self.flow, account, &record) {
+        if !needs_place(self.driver, self.flow, account, &record, self.locked_account().is_some()) {
             self.leave_queue();
         }
         None
@@ -144,7 +150,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.flow.protection.guess_limit()?;
         let credential = &self.flow.credential;
         let is_blockable = account_of(self.driver, credential).is_some() && can_be_blocked(self.driver, credential);
-        if is_blockable || self.flow.admission.is_locked_out {
+        if is_blockable {
             return None;
         }
         // Without an earlier login, no password is known-good, and the correct one queues like the others.
@@ -191,8 +197,9 @@ impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn screen_and_go_on(&mut self, account: AccountId, read: AccountRead) -> Step<D::Ticket> {
         match self.screen(account, read) {
             Some(step) => step,
-            None if self.flow.lease.is_some() => self.judge_again(),
-            None => self.look_up_again(),
+            None if self.flow.lease.is_none() => self.look_up_again(),
+            None if self.flow.is_at_lockout() => self.go_on_at_lockout(account, None),
+            None => self.judge_again(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! The rules for a bind that the directory is slow to answer, and for the binds that wait behind it.
 
+use super::lockout::LockedStage;
 use super::{Flow, FlowContext, Forwarded, Stage};
 use crate::decision::account_lock::AccountLock;
 use crate::decision::step::{Driver, Output, Step};
@@ -45,7 +46,7 @@ impl Flow {
     fn unanswered_failure<W>(&self, sent: &Forwarded, cache: &BindCache<W>) -> Option<UnansweredFailure> {
         self.protection.enforced_soft_lockout()?;
         let (spent, (record_key, password)) = sent.spent.zip(self.admission.record_key)?;
-        if self.admission.is_locked_out || cache.record(record_key).last_success() > Some(sent.at) {
+        if self.is_at_lockout() || cache.record(record_key).last_success() > Some(sent.at) {
             return None;
         }
         let presented = PresentedPassword {
@@ -81,13 +82,13 @@ impl Flow {
         // Without soft lockout, the account's mutex only serializes old passwords during a lockout.
         let is_optional = matches!(self.admission.lock, Some(AccountLock::Budget(_)))
             && self.protection.enforced_soft_lockout().is_none()
-            && self.admission.is_locked_out;
+            && self.is_at_lockout();
         !is_optional && !self.admission.judgment.is_good()
     }
 
     /// Returns true if the bind has not been sent, and the current account read decides whether it will be.
     pub fn is_reading_before_send(&self) -> bool {
-        matches!(self.stage, Stage::ReadingBefore)
+        matches!(self.stage, Stage::ReadingBefore | Stage::AtLockout(LockedStage::Reading))
     }
 }
 

@@ -157,10 +157,19 @@ impl<D: Driver> FlowContext<'_, D> {
         (!has_it).then_some(needed)
     }
 
+    /// Returns the step that waits for the mutex on the account's failure budget, or `None` if the bind holds it or, in
+    /// shadow mode, needs none.
+    pub(super) fn wait_for_budget(&mut self, record_key: RecordKey) -> Option<Step<D::Ticket>> {
+        let lock = AccountLock::Budget(record_key);
+        let needs_lock = !self.flow.protection.is_shadow && self.flow.admission.lock != Some(lock);
+        needs_lock.then(|| self.wait_for_lock(lock, Duration::ZERO))
+    }
+
     pub(super) fn wait_for_lock(&mut self, lock: AccountLock, after: Duration) -> Step<D::Ticket> {
-        if let Some(step) = self.send_if_too_many_wait(lock) {
-            return step;
-        }
+        self.send_if_too_many_wait(lock).unwrap_or_else(|| self.request_lock(lock, after, Stage::Locking(None)))
+    }
+
+    pub(super) fn request_lock(&mut self, lock: AccountLock, after: Duration, stage: Stage) -> Step<D::Ticket> {
         (self.flow.admission.lock, self.flow.admission.slots) = (Some(lock), None);
         // A bind that waits for an account mutex is no longer part of a burst (logins sent together beyond the
         // concurrency limit), and has to get a login slot again.
@@ -171,7 +180,7 @@ impl<D: Driver> FlowContext<'_, D> {
         if self.flow.admission.locks_taken > MAX_LOCKS_PER_BIND {
             return self.fail(FlowError::FailuresUnknown);
         }
-        self.flow.stage = Stage::Locking(None);
+        self.flow.stage = stage;
         Step::Lock { lock, after }
     }
 
