@@ -5,7 +5,7 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use bindproxy_core::decision::step::{FlowError, Protection, Request, Step};
+use bindproxy_core::decision::step::{FlowError, Protection, Request, Step, StepResult};
 use bindproxy_core::store::{LdapVersion, Source, Verdict};
 use futures_util::future::maybe_done;
 
@@ -45,6 +45,8 @@ impl Gate {
             let happened = match step {
                 Step::AwaitIdentical(ticket) => await_equal(ticket, &mut stop).await,
                 Step::AskCoordinator => attempt.ask_coordinator(&mut stop).await,
+                // No client can observe the timing of the proxy's own attempts.
+                Step::Imitate { duration: _ } => StepResult::Imitated(Ok(())),
                 Step::Send { unprotected: _ } => return Ok(attempt),
                 Step::Refuse { verdict, .. } => return Err(NoLease::Refused(verdict)),
                 Step::Fail(error) => return Err(NoLease::Failed(error)),

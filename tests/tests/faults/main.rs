@@ -15,6 +15,7 @@ mod hostile_clients;
 mod idle_connections;
 mod kubeconfig;
 mod limits;
+mod locked_accounts;
 mod malformed_answers;
 mod message_ids;
 mod modes;

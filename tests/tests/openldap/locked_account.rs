@@ -78,6 +78,23 @@ fn with_the_cache_alone_repeating_the_guesses_does_not_reveal_the_correct_passwo
 }
 
 #[test]
+fn with_the_cache_alone_the_cached_correct_password_of_a_locked_account_costs_one_request_like_a_guess() {
+    let site = Site::start(&Settings::default());
+    let configuration = Configuration::in_front_of(&site.slapd.endpoint()).section("cache", "firstTTLSeconds: 300");
+    let proxy = configuration.section("upstreamPolicy", "healthCheck: {enabled: false}").start();
+    let dn = site.add_known_account("alice", &proxy.endpoint());
+    guessing::guess(&proxy.endpoint(), &dn, 0..5);
+    assert!(site.slapd.locked(&dn));
+    let root_reads = || site.slapd.logged("SRCH attr=1.1");
+    let requests = |password| {
+        let before = root_reads();
+        let (_, binds) = cost(&site.slapd, &proxy, &dn, password);
+        (binds, root_reads() - before)
+    };
+    assert_eq!([RIGHT, "one", RIGHT, "two"].map(requests), [(1, 0), (1, 0), (0, 1), (1, 0)]);
+}
+
+#[test]
 fn a_first_failed_bind_causes_the_same_directory_requests_whether_or_not_the_account_exists() {
     let site = Site::start(&Settings::default());
     for (user, configuration) in [("tracked", tracking(&site)), ("soft", site.soft_lockout(""))] {

@@ -135,6 +135,11 @@ pub enum Step<Ticket> {
         /// The reason why soft lockout cannot guarantee that a failure of this bind will not lock the account.
         unprotected: Option<UnprotectedAttempt>,
     },
+    /// Make one request to the directory that would get the bind, without the password. Then wait until this step has
+    /// taken `duration`, and report [`StepResult::Imitated`].
+    Imitate {
+        duration: Duration,
+    },
     /// Give the client the directory's answer.
     PassAnswer(BindOutcome),
     Refuse {
@@ -160,6 +165,7 @@ pub enum StepResult {
     Answered(Outcome),
     /// The driver has closed the connection of a bind that got no answer. The directory may still count that bind.
     GaveUp,
+    Imitated(Result<(), FlowError>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

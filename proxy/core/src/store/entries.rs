@@ -1,5 +1,6 @@
 //! Stores the failed binds of one shard: which password of which name was rejected, with which answer and TTL.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use super::fact::{FailureFact, Stamp};
 use super::key::{Digest, NameKey};
 use super::merge::FailureStatus;
 use super::old_passwords::{MAX_AGE_WITHOUT_MARK, Proof};
+use super::possible_lockouts::Rejections;
 use super::slab::{ClockHand, Slab};
 use super::ttl::{EventTime, Ttls};
 use super::verdict::Verdict;
@@ -53,6 +55,8 @@ pub(super) struct Entry {
     pub(super) proof: Proof,
     /// True if this very failure was restored from the disk, where it may stay for [`MAX_AGE_WITHOUT_MARK`].
     pub(super) is_from_disk: bool,
+    /// See [`StoredFailure::may_be_locked`].
+    pub(super) may_be_locked: bool,
 }
 
 /// The data that decides whether a stored failure may be answered from the cache.
@@ -64,6 +68,8 @@ pub struct StoredFailure {
     pub long_lived_since: Option<Tick>,
     /// True if a rejection must be reported with [`super::BindCache::note_rejection`].
     pub proves_old_password: bool,
+    /// False if the name is known to show no sign of a lockout. This spares an ordinary cache hit the search for one.
+    pub may_be_locked: bool,
 }
 
 const _: () = assert!(size_of::<Option<Entry>>() == 88);
@@ -164,6 +170,8 @@ pub(super) struct VoidedFailures {
 pub(super) struct Entries {
     pub(super) slab: Slab<Entry>,
     by_name: HashTable<u32>,
+    /// Only for names that have an entry.
+    pub(super) rejections: HashMap<NameKey, Rejections>,
     pub(super) quota: usize,
     /// The slot at which the search for an entry to evict continues.
     pub(super) eviction_hand: ClockHand,
@@ -182,6 +190,7 @@ impl Entries {
         Self {
             slab: Slab::new(),
             by_name: HashTable::new(),
+            rejections: HashMap::new(),
             quota,
             eviction_hand: ClockHand::default(),
             sweep_hand: ClockHand::default(),
@@ -239,6 +248,7 @@ impl Entries {
             hits: entry.hits,
             long_lived_since,
             proves_old_password: entry.proof.is_due(entry.stamp.at(), now),
+            may_be_locked: entry.may_be_locked,
         };
         if !holds(failure).unwrap_or(is_live) {
             return None;
@@ -349,6 +359,7 @@ impl Entries {
             self.live -= usize::from(entry.live);
             self.live += usize::from(live);
             entry.live = live;
+            self.flag_if_many(&name);
             return true;
         }
         if !self.make_room(failure, now) {
@@ -375,8 +386,10 @@ impl Entries {
             live,
             proof: Proof::Missing.after(failure, Duration::ZERO),
             is_from_disk: false,
+            may_be_locked: false,
         });
         self.link(slot, &failure.name);
+        self.flag_if_many(&name);
         true
     }
 
@@ -556,6 +569,7 @@ impl Entries {
         } else if let Ok(mut head) = self.by_name.find_entry(name.table_hash(), |&head| head == slot) {
             if next == END {
                 head.remove();
+                self.rejections.remove(&name);
             } else {
                 *head.get_mut() = next;
             }

@@ -210,6 +210,10 @@ fn matches_pattern(verdict: &Verdict, pattern: AnswerPattern) -> bool {
     }
 }
 
+pub(super) fn is_of_active_directory(verdict: &Verdict) -> bool {
+    ad_data(verdict.diagnostic()).is_some()
+}
+
 /// Returns the `XXX` of `..., data XXX, v1db1` in a diagnosticMessage from Active Directory or Samba.
 fn ad_data(diagnostic: &[u8]) -> Option<&[u8]> {
     const MARK: &[u8] = b", data ";

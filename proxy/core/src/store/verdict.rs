@@ -17,6 +17,9 @@ const APACHE_DS_BEFORE_NAME: &[u8] = b"INVALID_CREDENTIALS: Bind failed: ERR_229
 /// FreeIPA's answer to every password of an account that has no grace login left.
 const FREE_IPA_EXPIRED: &[u8] = b"Password is expired.\n";
 
+/// The diagnostic messages with which Active Directory and FreeIPA report a locked account.
+const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
+
 /// A control that marks some rejections in state files as unconfirmed. It is private, so clients must not get it.
 const UNCONFIRMED: &[u8] = b"\x30\x2E\x04\x2C2.25.191403262530815729647351790428153604117";
 
@@ -262,6 +265,14 @@ impl Verdict {
         self.code == code::INVALID_CREDENTIALS
             && self.password_policy_error() == Some(PolicyError::PasswordExpired)
             && self.diagnostic().is_empty()
+    }
+
+    /// Returns true if the answer says that the account is locked, in any of the forms that directories use.
+    pub fn says_locked(&self) -> bool {
+        let text = self.diagnostic();
+        self.password_policy_error() == Some(PolicyError::AccountLocked)
+            || self.code == code::CONSTRAINT_VIOLATION
+            || LOCKED_DIAGNOSTICS.iter().any(|words| text.windows(words.len()).any(|window| window == *words))
     }
 
     /// Returns true if the answer says that the account's password has expired.

@@ -118,6 +118,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                         Err(error) => self.take_answer(Err(error)),
                     }
                 }
+                Step::Imitate { duration } => Box::pin(self.imitate(duration)).await,
                 Step::PassAnswer(outcome) => {
                     self.settle(&simple, &outcome);
                     match self.answer.take() {
@@ -219,6 +220,11 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let read = self.exchange.read_account(need, refused_at).await;
         self.has_read = true;
         StepResult::Read(read.map_err(|error| self.unanswered = Some(error)).ok())
+    }
+
+    async fn imitate(&mut self, duration: Duration) -> StepResult {
+        self.unanswered = self.exchange.imitate_bind(duration).await.err();
+        StepResult::Imitated(self.unanswered.map_or(Ok(()), |_| Err(FlowError::NoDirectory)))
     }
 
     /// Sends the rejection to the client before the account is read again, if the service account's login for that read
@@ -386,7 +392,12 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             RefusalReason::Coalesced => Failed::Here(PasswordCounter::NONE),
             _ => Failed::Here(password),
         };
-        exchange.answer_locally(verdict, reason, failed).await;
+        if flow.has_imitated_directory() {
+            exchange.write_verdict(verdict);
+            exchange.report_local_answer(reason, failed);
+        } else {
+            exchange.answer_locally(verdict, reason, failed).await;
+        }
     }
 
     fn answer_error(&mut self, error: FlowError) {

@@ -10,6 +10,7 @@ mod deadline;
 mod decide;
 mod first_bind;
 mod forward;
+mod imitate;
 mod late_answer;
 mod origin_scope;
 mod plan;
@@ -152,6 +153,10 @@ impl<'a> BindExchange<'a> {
     /// failure counts in the report about devices.
     async fn answer_locally(&mut self, verdict: &Arc<Verdict>, reason: RefusalReason, failed: Failed) {
         self.write_refusal(verdict).await;
+        self.report_local_answer(reason, failed);
+    }
+
+    fn report_local_answer(&mut self, reason: RefusalReason, failed: Failed) {
         self.session.discard_record();
         let (worker, name) = (&self.session.worker, self.request.name());
         let key = worker.shared.gate.cache().hasher().name_key(name);

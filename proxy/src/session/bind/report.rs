@@ -4,7 +4,7 @@ use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
-use bindproxy_core::store::{Credential, NameKey, PolicyError, Verdict, VerdictClass};
+use bindproxy_core::store::{Credential, NameKey, Verdict, VerdictClass};
 use bindproxy_core::time::ProcessTick;
 use tracing::level_filters::LevelFilter;
 
@@ -18,9 +18,6 @@ use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, Refusal, Unanswered};
 use crate::service_account::{is_about_account, obstacle_in};
 use crate::session::Session;
-
-/// The diagnostic messages with which Active Directory and FreeIPA report a locked account.
-const LOCKED_DIAGNOSTICS: [&[u8]; 3] = [b"data 775", b"Too many failed logins", b"Entry permanently locked"];
 
 #[derive(Clone, Copy)]
 pub(in crate::session) struct BindReport<'a> {
@@ -147,7 +144,7 @@ impl<'a> BindReport<'a> {
 
     fn refused_by_directory(self, bind: &Bind, verdict: &Verdict) {
         let shared = &self.session.worker.shared;
-        if shows_lock(verdict) {
+        if verdict.says_locked() {
             shared.metrics.upstream_lockout_seen();
         }
         let is_unexplained = || {
@@ -256,12 +253,4 @@ fn described(reason: RefusalReason) -> (BindDecision, &'static str) {
             (BindDecision::SourceBlocked, "the source is blocked for this account after too many guesses")
         }
     }
-}
-
-/// Returns whether the answer says that the account is locked, in any of the forms that directories use.
-fn shows_lock(verdict: &Verdict) -> bool {
-    let text = verdict.diagnostic();
-    verdict.password_policy_error() == Some(PolicyError::AccountLocked)
-        || verdict.code() == code::CONSTRAINT_VIOLATION
-        || LOCKED_DIAGNOSTICS.iter().any(|words| text.windows(words.len()).any(|window| window == *words))
 }

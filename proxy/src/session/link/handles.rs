@@ -149,6 +149,10 @@ impl OwnConnection<'_> {
         self.0.connection.is_service_account(id)
     }
 
+    pub async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {
+        self.0.connection.read_root(limit).await
+    }
+
     pub async fn test_failing_server_if_due(self, routing: &Routing) -> bool {
         routing.test_failing_server_if_due(self.0).await
     }

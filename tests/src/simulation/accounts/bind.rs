@@ -229,6 +229,7 @@ impl World {
                     (check, checked_at) = (Some(checked), Some(at));
                     StepResult::Answered(Outcome::Verdict { verdict, upstream: Self::server_name(server).into() })
                 }
+                Step::Imitate { .. } => panic!("every member of this simulation reads accounts"),
                 Step::PassAnswer(_) => return check.map_or(Told::Unread, Told::Directory),
                 Step::Refuse { .. } | Step::Fail(_) => return refusal.unwrap_or(Told::Unread),
             };

@@ -461,6 +461,11 @@ impl Model {
         if supported { Ok(()) } else { self.told_from_store(run, pair, code, now) }
     }
 
+    /// Returns true if the directory has rejected a bind of this name with `code`, because its account was locked.
+    pub(super) fn was_told_locked(&self, name: usize, code: u32) -> bool {
+        self.attempts.values().any(|it| it.pair.0 == name && it.check == Some(Check::Locked) && it.code == code)
+    }
+
     /// Notes that the process `run` must know a gossiped cache update from now on.
     pub(super) fn knows(&mut self, fact: FactId, run: Run, now: Micros) {
         match fact {

@@ -344,6 +344,7 @@ impl ModelSite {
                 sent = Some(Sent { login: bind.login, is_right, unprotected });
                 StepResult::Answered(outcome)
             }
+            Step::Imitate { .. } => StepResult::Imitated(Ok(())),
             Step::PassAnswer(_) | Step::Refuse { .. } | Step::Fail(_) => return None,
         };
         let (login, mut out) = (bind.login, Output::default());

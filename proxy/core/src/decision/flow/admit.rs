@@ -19,6 +19,11 @@ use crate::store::record::{Record, RecordKey};
 
 impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn admit(&mut self) -> Step<D::Ticket> {
+        if self.flow.is_disguised
+            && let Some(refusal) = self.refuse_if_failed_meanwhile()
+        {
+            return refusal;
+        }
         self.flow.admission.is_last_good = self.cache.shards().is_last_good(&self.flow.credential);
         if self.is_sprayed() {
             return self.refuse(self.refusal(None), RefusalReason::Sprayed);

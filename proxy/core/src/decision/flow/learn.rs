@@ -90,6 +90,9 @@ impl<D: Driver> FlowContext<'_, D> {
         };
         self.flow.may_be_locked =
             code.is_some_and(|code| code != code::SUCCESS) && self.flow.may_be_locked_in(self.cache);
+        if code != Some(code::SUCCESS) {
+            self.note_possible_lockout(sent, &outcome);
+        }
         if let (Some(account), Some(code::SUCCESS)) = (self.flow.admission.locked_account, code) {
             self.accounts.locked.note_login(account, self.now);
         }

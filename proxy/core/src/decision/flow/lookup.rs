@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::lockout::{LockedStage, locked_account};
 use super::old_password::note_rejection;
+use super::possible_lockout::possible_lockout;
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{AccountRead, Screening, first_screening, needs_place};
 use super::shadow::Shadow;
@@ -21,6 +22,8 @@ use crate::time::Tick;
 /// What the negative cache says about a bind.
 enum LookedUp<Ticket> {
     Remembered(Arc<Verdict>),
+    /// The password has a cached failure, but the name may be locked.
+    Disguised,
     /// The bind has the lease, which is the right to ask the directory while identical binds wait. In shadow mode, this
     /// also records whether `Enforce` would have answered from the cache.
     Leads {
@@ -84,6 +87,8 @@ impl Flow {
             admission: Admission::default(),
             is_second_try: false,
             may_be_locked: false,
+            is_disguised: false,
+            has_imitated: false,
             shadow: Shadow::Off,
             lease: None,
             place: None,
@@ -120,10 +125,10 @@ fn look_up<D: Driver>(
         return skip_cache(driver, credential, source, now);
     }
     let (last, mut reached_threshold) = (protection.reread_after.and_then(|_| last_read(driver, credential)), None);
-    let (mut has_failed_before, mut is_proof) = (false, false);
-    let holds = |StoredFailure { password_version, hits, long_lived_since, proves_old_password }| {
+    let (mut has_failed_before, mut is_proof, mut is_flagged) = (false, false, false);
+    let holds = |StoredFailure { password_version, hits, long_lived_since, proves_old_password, may_be_locked }| {
         has_failed_before = true;
-        is_proof = proves_old_password;
+        (is_proof, is_flagged) = (proves_old_password, may_be_locked);
         let within = protection.reread_after?;
         // `hits` includes neither the failure itself nor this attempt, so the password has been sent `hits + 2` times.
         reached_threshold = last.and_then(|it| it.threshold.failures()).filter(|it| *it == hits.saturating_add(2));
@@ -151,6 +156,12 @@ fn look_up<D: Driver>(
             }
             if is_proof {
                 note_rejection(driver, credential, Rejected::AsIncorrect, now);
+            }
+            // During a key rotation, neither hash of the name may have enough failures by itself to be flagged.
+            if (is_flagged || credential.previous.is_some())
+                && possible_lockout(cache, credential, protection, now).is_some()
+            {
+                return LookedUp::Disguised;
             }
             LookedUp::Remembered(verdict)
         }
@@ -184,10 +195,12 @@ impl<D: Driver> FlowContext<'_, D> {
     fn on_looked_up(&mut self, lookup: LookedUp<D::Ticket>, locked_account: Option<AccountId>) -> Step<D::Ticket> {
         match lookup {
             LookedUp::Remembered(verdict) => self.refuse(verdict, RefusalReason::StillWrong),
+            LookedUp::Disguised => self.take_steps_of_guess(),
             LookedUp::Leads { lease, shadow, has_failed_before } => {
                 self.flow.is_second_try = has_failed_before
                     && self.cache.is_second_try(lease.credential(), self.now)
-                    && !self.flow.may_be_locked_in(self.cache);
+                    && !self.flow.may_be_locked_in(self.cache)
+                    && self.possible_lockout().is_none();
                 self.flow.lease = Some(lease);
                 self.flow.shadow = shadow;
                 match locked_account {
@@ -206,6 +219,12 @@ impl<D: Driver> FlowContext<'_, D> {
             }
             LookedUp::Waits(None) => self.fail(FlowError::NoDirectory),
         }
+    }
+
+    #[cold]
+    fn take_steps_of_guess(&mut self) -> Step<D::Ticket> {
+        self.flow.is_disguised = true;
+        self.on_looked_up(skip_cache(self.driver, &self.flow.credential, self.flow.source, self.now), None)
     }
 
     /// Continues as the one bind that may ask the directory (it holds the lease), while identical binds wait for it.

@@ -71,6 +71,9 @@ pub struct Flow {
     is_second_try: bool,
     /// See [`Self::may_be_locked_in`]. It is set when the directory rejects the bind.
     may_be_locked: bool,
+    /// True if the password has a cached failure, but takes the steps of a guess ([`possible_lockout`]).
+    is_disguised: bool,
+    has_imitated: bool,
     shadow: Shadow,
     /// The right to ask the directory. Identical binds wait for as long as the flow holds it.
     lease: Option<Lease>,
@@ -168,6 +171,10 @@ enum Stage {
         verdict: Verdict,
         upstream: Arc<str>,
         reads: u32,
+    },
+    Imitating {
+        verdict: Arc<Verdict>,
+        reason: RefusalReason,
     },
     Ended,
 }
@@ -285,6 +292,11 @@ impl Flow {
                     None => bind.learn(&sent, Outcome::Verdict { verdict, upstream }, read.as_ref()),
                 }
             }
+            (Stage::Imitating { verdict, reason }, StepResult::Imitated(Ok(()))) => {
+                bind.flow.has_imitated = true;
+                bind.refuse_at_once(verdict, reason)
+            }
+            (Stage::Imitating { .. }, StepResult::Imitated(Err(error))) => bind.fail(error),
             (Stage::ReadingFirst | Stage::ReadingBefore, StepResult::Read(None)) => bind.fail(FlowError::NoDirectory),
             // The driver has reported a result that belongs to a different step. The stages are listed explicitly, so
             // that a new one fails to compile until it is handled.
@@ -303,6 +315,7 @@ impl Flow {
                 | Stage::ReadingBefore
                 | Stage::Sent(_)
                 | Stage::ReadingAfter { .. }
+                | Stage::Imitating { .. }
                 | Stage::Ended,
                 _,
             ) => bind.fail(FlowError::NoDirectory),
@@ -340,9 +353,15 @@ impl Flow {
         &self.credential
     }
 
-    /// Returns true if the cache had an answer for this password. Only in shadow mode does a flow begin in that case.
+    /// Returns true if the cache had an answer for this password. A flow begins in that case only in shadow mode,
+    /// or if the name may be locked.
     pub fn was_remembered(&self) -> bool {
-        self.shadow == Shadow::WouldAnswerFromCache
+        self.shadow == Shadow::WouldAnswerFromCache || self.is_disguised
+    }
+
+    /// Returns true if the rejection has taken as long as the directory's, so that a further delay would reveal it.
+    pub fn has_imitated_directory(&self) -> bool {
+        self.has_imitated
     }
 
     /// Returns true if the flow has throttled the password: the directory has not rejected it, and it may be correct.
@@ -447,6 +466,11 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Rejects the bind, and gives the identical binds that wait for it the same answer.
     fn refuse(&mut self, verdict: Arc<Verdict>, reason: RefusalReason) -> Step<D::Ticket> {
+        let reason = if self.flow.is_disguised { RefusalReason::StillWrong } else { reason };
+        self.imitate_directory(&verdict, reason).unwrap_or_else(|| self.refuse_at_once(verdict, reason))
+    }
+
+    fn refuse_at_once(&mut self, verdict: Arc<Verdict>, reason: RefusalReason) -> Step<D::Ticket> {
         self.flow.stage = Stage::Ended;
         self.leave_queue();
         if let Some(lease) = self.flow.lease.take() {

@@ -12,6 +12,7 @@ mod guess_queue;
 mod lockout;
 mod old_passwords;
 mod parallel;
+mod possible_lockout;
 mod site;
 mod slow_binds;
 mod spent;

@@ -45,6 +45,9 @@ pub(super) struct Site {
     pub(super) next_source: u8,
     pub(super) answers: bool,
     pub(super) counts: bool,
+    /// The diagnostic message of the directory's rejections, and the seconds that it takes for each answer.
+    pub(super) diagnostic: &'static str,
+    pub(super) answer_time: f64,
     /// A password that is set between the read before the next bind and that bind.
     pub(super) set_before_answer: Option<&'static str>,
     pub(super) lock_result: Result<(), FlowError>,
@@ -69,6 +72,9 @@ pub(super) struct LastBind {
     pub(super) spray_evidence: Option<SprayEvidence>,
     pub(super) reads_after: Vec<Duration>,
     pub(super) was_remembered: bool,
+    pub(super) imitated: Option<Duration>,
+    /// The diagnostic message of the proxy's own rejection.
+    pub(super) diagnostic: Vec<u8>,
     pub(super) clock_sample: Option<ClockSample>,
     pub(super) effects: Vec<StoreEffect>,
 }
@@ -90,6 +96,8 @@ impl Site {
             next_source: 100,
             answers: true,
             counts: true,
+            diagnostic: "",
+            answer_time: 0.0,
             set_before_answer: None,
             lock_result: Ok(()),
             slot_result: SlotResult::Alone,
@@ -255,12 +263,18 @@ impl Site {
                 }
                 ("send", Some(StepResult::Answered(self.answer(password))))
             }
+            Step::Imitate { duration } => {
+                self.last.imitated = Some(duration);
+                let result = if self.answers { Ok(()) } else { Err(FlowError::NoDirectory) };
+                ("imitate", Some(StepResult::Imitated(result)))
+            }
             Step::PassAnswer(outcome) => {
                 (self.last.clock_sample, self.last.login_queue_key) = (outcome.clock_sample, flow.login_queue_key());
                 (self.last.outcome, self.last.spray_evidence) = (Some(outcome), flow.spray_evidence());
                 ("", None)
             }
-            Step::Refuse { reason, verdict: _ } => {
+            Step::Refuse { reason, verdict } => {
+                self.last.diagnostic = verdict.diagnostic().to_vec();
                 (self.last.refusal, self.last.spray_evidence) = (Some(reason), flow.spray_evidence());
                 self.last.new_block = flow.new_block().cloned();
                 let words = match reason {
@@ -281,6 +295,7 @@ impl Site {
         if !self.answers {
             return Outcome::Fault;
         }
+        self.wait(self.answer_time);
         let is_right = password == self.right;
         if is_right {
             self.unlock();
@@ -290,7 +305,9 @@ impl Site {
                 self.state.lock = Lock::Permanent;
             }
         }
-        let answer = build::bind_response(1, if is_right { code::SUCCESS } else { code::INVALID_CREDENTIALS }, "");
+        let (code, diagnostic) =
+            if is_right { (code::SUCCESS, "") } else { (code::INVALID_CREDENTIALS, self.diagnostic) };
+        let answer = build::bind_response(1, code, diagnostic);
         let verdict = Verdict::from_response(&answer, &frame::peek(&answer, usize::MAX).unwrap().unwrap()).unwrap();
         Outcome::Verdict { verdict, upstream: "dc".into() }
     }

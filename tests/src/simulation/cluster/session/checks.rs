@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use bindproxy_core::decision::step::FlowError;
-use bindproxy_core::store::{NotRecorded, PurgeCause, Release, StoreEffect, VerdictClass};
+use bindproxy_core::store::{NotRecorded, PurgeCause, Release, StoreEffect, Verdict, VerdictClass};
 
 use super::super::super::login::{Pair, password, spelling};
 use super::super::exact_model::{self, SideEffects};
@@ -49,7 +49,9 @@ impl World {
     pub(super) fn check_waiting(&mut self, slot: usize, session: &Session) -> Result<(), String> {
         self.note_at(slot, || format!("session {} waits for an equal bind", session.id));
         self.report.waited += 1;
-        self.exact_model.as_ref().map_or(Ok(()), |exact| exact.waits(session.pair, self.tick(slot)))
+        // At a name that may be locked, a cached password waits like any other. `check_remembered` has seen it.
+        let exact = self.exact_model.as_ref().filter(|_| !session.flow.was_remembered());
+        exact.map_or(Ok(()), |exact| exact.waits(session.pair, self.tick(slot)))
     }
 
     /// A bind goes to the directory.
@@ -196,7 +198,8 @@ impl World {
     }
 
     /// A bind that has waited gets the answer to an identical one.
-    pub(super) fn check_refused(&mut self, slot: usize, session: &Session, code: u32) -> Result<(), String> {
+    pub(super) fn check_refused(&mut self, slot: usize, session: &Session, verdict: &Verdict) -> Result<(), String> {
+        let code = verdict.code();
         self.check_ended(slot, session, format_args!("is told {code} after waiting"))?;
         let (pair, now) = (session.pair, self.now);
         match &self.exact_model {
@@ -207,7 +210,11 @@ impl World {
             None => {}
         }
         let held = if now > self.views_changed + LONGEST_HOLD { 0 } else { LONGEST_HOLD };
-        self.model.told_as_waiter(self.process(slot)?.run, pair, code, session.began, held, now)
+        let run = self.process(slot)?.run;
+        let told = |code| self.model.told_as_waiter(run, pair, code, session.began, held, now);
+        // A cached password gets the response with which the directory has reported the lockout of its name.
+        let is_borrowed = verdict.says_locked() && self.model.was_told_locked(pair.0, code);
+        told(code).or_else(|error| if is_borrowed { told(49) } else { Err(error) })
     }
 
     /// A bind gets an error. While the directory answers and the membership is stable, no bind may time out.

@@ -100,7 +100,7 @@ impl Process {
         let driver = Presented { process: self, session: 0, bind: &bind, now, asks_coordinators: false };
         let (FirstLookup::Open(mut flow, _), is_extra_try) = driver.begin(&mut out) else { return Some(true) };
         flow.abandon(&self.cache, now, &mut out);
-        (!is_extra_try).then_some(false)
+        (!is_extra_try).then_some(flow.was_remembered())
     }
 
     pub(super) fn is_last_good(&self, pair: Pair) -> bool {

@@ -68,6 +68,10 @@ impl World {
                 self.check_remembered(slot, id, pair, verdict.code())
             }
             FirstLookup::Open(flow, step) => {
+                if flow.was_remembered() {
+                    let stored = self.process(slot)?.cache.shards().stored_verdict(flow.credential(), self.tick(slot));
+                    self.check_remembered(slot, id, pair, stored.map_or(0, |verdict| verdict.code()))?;
+                }
                 let lease = Some(HeldLease { since: self.moment(slot), is_shared: true });
                 self.perform(slot, Session { id, pair, bind, flow, began: self.now, lease, granted: None }, step, out)
             }
@@ -103,7 +107,8 @@ impl World {
             Step::AwaitIdentical(()) => self.await_equal(slot, session),
             Step::AskCoordinator => self.ask_coordinator(slot, session),
             Step::Send { .. } => self.send(slot, session),
-            Step::Refuse { verdict, .. } => self.check_refused(slot, &session, verdict.code()),
+            Step::Imitate { duration: _ } => self.advance(slot, session, StepResult::Imitated(Ok(()))),
+            Step::Refuse { verdict, .. } => self.check_refused(slot, &session, &verdict),
             Step::Fail(error) => self.check_failed(slot, &session, error),
             // No member reads accounts in this simulation, and `answer` handles the step after the directory's answer,
             // so no other step can occur.

@@ -1,0 +1,116 @@
+//! Recognizes from the directory's responses that a name may be locked, where its account cannot be read.
+//!
+//! Each member knows only the responses that it has received itself. They are kept while the name has a cached failure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cache::BindCache;
+use super::entries::Entries;
+use super::key::{Credential, NameKey};
+use super::rules::is_of_active_directory;
+use super::verdict::Verdict;
+use crate::time::Tick;
+
+/// A name with this many failures since its last login may be locked. OpenLDAP's responses do not reveal a lockout.
+const FAILURES_OF_POSSIBLE_LOCKOUT: usize = 5;
+/// For how long the duration of a name's rejections is used after the last of them.
+const DURATION_LIFETIME: Duration = Duration::from_secs(600);
+/// One bind that the directory was slow to reject must not stall a device's later binds for long.
+const MAX_DURATION: Duration = Duration::from_secs(1);
+
+/// How the directory has lately rejected the binds of a name that may be locked.
+#[derive(Clone, Debug)]
+pub(super) struct Rejections {
+    last_at: Tick,
+    /// The shortest is kept, because an attacker can slow a bind down, but cannot speed it up.
+    shortest: Duration,
+    /// The last response that said "locked", and when it arrived.
+    locked: Option<(Tick, Arc<Verdict>)>,
+}
+
+/// How the directory would reject an unknown password of a name that may be locked.
+pub(crate) struct PossibleLockout {
+    /// Set if the directory has said that the account is locked.
+    pub(crate) response: Option<Arc<Verdict>>,
+    pub(crate) duration: Duration,
+}
+
+impl Entries {
+    /// Sets [`super::StoredFailure::may_be_locked`] for all failures of the name.
+    fn flag_name(&mut self, name: &NameKey, may_be_locked: bool) {
+        self.update_name(name, |entry| entry.may_be_locked = may_be_locked);
+    }
+
+    /// Flags a name after a failure, which may come from another member.
+    pub(super) fn flag_if_many(&mut self, name: &NameKey) {
+        if self.chain(name).count() >= FAILURES_OF_POSSIBLE_LOCKOUT || self.rejections.contains_key(name) {
+            self.flag_name(name, true);
+        }
+    }
+}
+
+impl<W> BindCache<W> {
+    /// Returns true if the name has enough failures since its last login that it may be locked.
+    pub(crate) fn has_failures_of_lockout(&self, credential: &Credential) -> bool {
+        self.shards.failure_count(credential) >= FAILURES_OF_POSSIBLE_LOCKOUT
+    }
+
+    /// Notes that the directory took `duration` to reject a bind of a name that may be locked. `locked` is its response
+    /// if that says so.
+    pub(crate) fn note_possible_lockout(
+        &self,
+        credential: &Credential,
+        locked: Option<&Arc<Verdict>>,
+        duration: Duration,
+        now: Tick,
+    ) {
+        for (name, _) in credential.hashes() {
+            let entries = &mut self.shards.lock(&name).entries;
+            if !entries.has_name(&name) {
+                continue;
+            }
+            entries.flag_name(&name, true);
+            let earlier = entries.rejections.remove(&name);
+            let shortest = earlier.as_ref().and_then(|it| it.duration(now)).unwrap_or(MAX_DURATION).min(duration);
+            let locked = locked.map(|verdict| (now, Arc::clone(verdict))).or(earlier.and_then(|it| it.locked));
+            entries.rejections.insert(name, Rejections { last_at: now, shortest, locked });
+        }
+    }
+
+    /// Returns `None` if nothing suggests that the name is locked.
+    pub(crate) fn possible_lockout(&self, credential: &Credential, now: Tick) -> Option<PossibleLockout> {
+        let rejections =
+            credential.hashes().find_map(|(name, _)| self.shards.lock(&name).entries.rejections.get(&name).cloned());
+        let duration = rejections.as_ref().and_then(|it| it.duration(now)).unwrap_or_default();
+        let locked = rejections.and_then(|it| it.locked).filter(|(at, _)| !self.was_checked_since(credential, *at));
+        let response = locked.map(|(_, verdict)| verdict);
+        // Active Directory always says when an account is locked.
+        let may_hide_lockout = || {
+            let latest = |(name, _)| self.shards.lock(&name).entries.latest_answer(&name);
+            !credential.hashes().find_map(latest).is_some_and(|verdict| is_of_active_directory(&verdict))
+        };
+        if response.is_some() || (self.has_failures_of_lockout(credential) && may_hide_lockout()) {
+            return Some(PossibleLockout { response, duration });
+        }
+        credential.hashes().for_each(|(name, _)| self.shards.lock(&name).entries.flag_name(&name, false));
+        None
+    }
+
+    /// Returns true if the directory has checked a password of the name after `time`, at any member.
+    ///
+    /// Other responses do not end a lockout. An attacker could cause one at will, for example with an unknown control.
+    fn was_checked_since(&self, credential: &Credential, time: Tick) -> bool {
+        credential.hashes().any(|(name, _)| {
+            let shard = self.shards.lock(&name);
+            shard.names.last_login(&name) >= Some(time)
+                || !shard.entries.stamps_since(&name, Some(time.next())).is_empty()
+        })
+    }
+}
+
+impl Rejections {
+    fn duration(&self, now: Tick) -> Option<Duration> {
+        (now.since(self.last_at) < DURATION_LIFETIME).then_some(self.shortest)
+    }
+}
