@@ -16,13 +16,13 @@ const OF_389_DS: &str = "Exceed password retry limit. Please try later.";
 
 #[test]
 fn a_cached_password_gets_the_response_for_a_locked_account_until_the_user_logs_in() {
-    let (directory, proxy) = fixture();
-    let response = |password| {
-        let answer = proxy.endpoint().connect().ask(&request::bind(ALICE, password));
-        (answer.code(), answer.diagnostic().to_owned())
-    };
-    let wrong = response("old");
     for (code, text) in [(INVALID_CREDENTIALS, OF_SAMBA), (CONSTRAINT_VIOLATION, OF_389_DS)] {
+        let (directory, proxy) = fixture();
+        let response = |password| {
+            let answer = proxy.endpoint().connect().ask(&request::bind(ALICE, password));
+            (answer.code(), answer.diagnostic().to_owned())
+        };
+        let wrong = response("old");
         let locked = Behaviour::Result(ScriptedResult::code(code).with_diagnostic(text));
         directory.script(|script| {
             script.when(Match::bind().named(ALICE), locked);

@@ -120,6 +120,7 @@ listeners:
         assert_eq!(sources(&proxies, &kept), [(host(), "ldap".to_owned())], "the client's address");
         // The balancer's PROXY header is accepted, because the balancer's connections come from a trusted address.
         let believed = directory.slapd.add_user("balancer-header", "right");
+        assert_eq!(bind_after(at(BALANCED), &header(CLIENT), &believed, "right"), Some(0));
         for _ in 0..3 {
             assert_eq!(bind_after(at(BALANCED), &header(CLIENT), &believed, "stale"), Some(49));
         }
@@ -197,8 +198,9 @@ fn answers(proxies: &Proxies<'_>, place: SocketAddr) {
     proxies.until(&format!("{place} to lead to a pod"), PATIENCE, || reached(place).then_some(()));
 }
 
-/// Sends a stale password often enough that it is reported. Only the first attempt reaches the directory.
+/// Logs in, so that the name is shown, and sends a stale password often enough that it is reported.
 fn refused_and_listed(proxies: &Proxies<'_>, place: SocketAddr, name: &str) {
+    assert_eq!(login(place, name, "right"), Outcome::Code(0), "at {place}");
     for _ in 0..3 {
         assert_eq!(login(place, name, "stale"), Outcome::Code(49), "at {place}");
     }

@@ -71,6 +71,8 @@ fn every_plugin_command_works_with_the_documented_rights_and_the_support_bundle_
         proxies.condition("UpstreamsHealthy", "True");
         let helpdesk = Helpdesk::of(namespace);
         let user = directory.slapd.add_user("plugin-alice", "right");
+        // A name is listed only once it is known not to be a password.
+        assert_eq!(login(proxies.addresses()[0], &user, "right"), Outcome::Code(0));
         proxies.teach(&user, "stale-s3cret");
         let pods = proxies.addresses();
         for pod in pods.iter().chain(&pods) {

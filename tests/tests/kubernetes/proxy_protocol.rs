@@ -116,6 +116,7 @@ listeners:
         }
 
         // A client that connects without the load balancer is listed under its own address.
+        assert_eq!(bind_after(pod.address(LDAP), b"", &forged, "right"), Some(0));
         for _ in 0..3 {
             assert_eq!(bind_after(pod.address(LDAP), b"", &forged, "stale"), Some(49));
         }

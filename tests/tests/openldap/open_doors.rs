@@ -7,9 +7,11 @@ use bindproxy_tests::guessing::{self, RIGHT, Site};
 use bindproxy_tests::proxy::{Configuration, PATIENT, binary};
 use bindproxy_tests::remote::OtherHost;
 use bindproxy_tests::request::{self, Change, Scope};
+use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::slapd::{PEOPLE, SUFFIX, Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::{crowd, ports, process};
+use serde_json::Value;
 
 #[test]
 fn a_remote_anonymous_client_does_not_get_the_access_of_the_proxys_host() {
@@ -72,6 +74,37 @@ fn a_password_that_was_typed_as_a_bind_name_is_not_shown() {
         let (_, shown) = process::outcome(Command::new(binary()).args(command).args(["--admin", &proxy.admin_url()]));
         assert!(!shown.to_lowercase().contains("tr0ub4dor"), "{shown}");
         assert!(command[0] != "offenders" || (shown.contains("alice") && shown.contains('~')), "{shown}");
+    }
+}
+
+#[test]
+fn without_an_account_read_a_name_is_shown_only_after_a_login_or_to_a_user_who_types_it() {
+    let site = Site::start(&Settings::default());
+    let cache_alone = Configuration::in_front_of(&site.slapd.endpoint());
+    let files = Scratch::new("reader");
+    let reader =
+        format!("bindDN: '{}', passwordFile: {:?}", site.add_account("reader"), files.write("password", "wrong"));
+    for (user, configuration) in [("alone", cache_alone.clone()), ("unread", cache_alone.section("directory", &reader))]
+    {
+        let (proxy, dn) = (configuration.start(), site.add_account(user));
+        let run = |command: &[&str]| {
+            process::outcome(Command::new(binary()).args(command).args(["--admin", &proxy.admin_url()])).1
+        };
+        for dn in [&Slapd::dn("Tr0ub4dor"), &dn] {
+            assert_eq!([(); 4].map(|()| login(&proxy.endpoint(), dn, "old")), [INVALID_CREDENTIALS; 4]);
+        }
+        assert!(!run(&["offenders"]).contains(&dn));
+        for typed in [user, &dn] {
+            let explained: Value = serde_json::from_str(&run(&["explain", typed, "--output=json"])).unwrap();
+            assert_eq!(explained["devices"][0]["name"], dn, "{explained}");
+        }
+        assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), SUCCESS);
+        assert!(run(&["offenders", "--output=json"]).contains(&dn));
+        let lists = [&["offenders"][..], &["offenders", "--output=json"], &["report", "--output=csv"], &["report"]];
+        for command in lists.into_iter().chain([&["explain", "Tr0u"][..]]) {
+            let shown = run(command);
+            assert!(!shown.to_lowercase().contains("tr0ub4dor"), "{shown}");
+        }
     }
 }
 

@@ -185,13 +185,10 @@ impl Accounts {
         self.last_read(name)?.account
     }
 
-    /// Returns true if a read has found no account for this name, here or at another member, and it has never logged in.
-    pub fn has_no_account<W>(&self, cache: &BindCache<W>, name: &NameKey, now: Tick) -> bool {
-        let is_missing = match self.last_read(name).and_then(|last| last.current_version) {
-            Some(current) => current == CurrentVersion::NOBODY,
-            None => cache.shards().has_failure_without_account(name, now),
-        };
-        is_missing && !cache.shards().has_logged_in(name)
+    /// Returns true if the name has logged in, or if a read has found its account, here or at another member.
+    pub fn is_real_name<W>(&self, cache: &BindCache<W>, name: &NameKey) -> bool {
+        cache.shards().has_logged_in(name)
+            || cache.record_key_of(*name).and_then(RecordKey::account).or_else(|| self.id(name)).is_some()
     }
 
     /// Returns the key of the record (the members' shared history of failures and logins) that decides about this

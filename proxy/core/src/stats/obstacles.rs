@@ -51,11 +51,22 @@ pub struct BlockedBind {
     pub right_password_at: Option<Tick>,
 }
 
+impl BlockedBind {
+    /// Returns true if the reason for the rejection shows that the name has an account.
+    pub fn shows_account(&self) -> bool {
+        self.obstacle != Obstacle::Unknown
+    }
+}
+
 /// For each name and source, the latest bind that failed regardless of its password.
 #[derive(Debug, Default)]
 pub struct BlockedBinds(BTreeMap<(NameKey, Source), BlockedBind>);
 
 impl BlockedBinds {
+    pub fn get(&self, key: NameKey, source: Source) -> Option<&BlockedBind> {
+        self.0.get(&(key, source))
+    }
+
     pub fn record(&mut self, key: NameKey, name: &[u8], source: Source, obstacle: Obstacle, now: Tick) {
         let blocked = u64::from(obstacle == Obstacle::Blocked);
         if let Some(known) = self.0.get_mut(&(key, source)) {

@@ -16,11 +16,6 @@ use crate::time::Tick;
 /// Maximum number of bytes of a name in the report. A name of exactly this length may have been cut.
 pub const MAX_NAME: usize = 512;
 
-/// A name without an account is shown once it has failed this many times, over a minimum period. It is then assumed to
-/// come from a device.
-const FAILURES_OF_DEVICE: u64 = 3;
-const RECURRENCE_OF_DEVICE: Duration = Duration::from_secs(600);
-
 /// The name, source and listener of a failed bind.
 #[derive(Clone, Copy, Debug)]
 pub struct Device<'a> {
@@ -111,14 +106,12 @@ impl Offenders {
         }
     }
 
-    /// Counts a failed bind. Allocates only for a new pair of name and source.
-    pub fn record(&mut self, device: &Device<'_>, failed: Failed, has_no_account: impl FnOnce() -> bool, now: Tick) {
+    /// Counts a failed bind. Allocates only for a new pair of name and source, and calls `is_real_name` only then.
+    pub fn record(&mut self, device: &Device<'_>, failed: Failed, is_real_name: impl FnOnce() -> bool, now: Tick) {
         let at = self.count(device, failed, now);
         let pair = &mut self.pairs[at].offender;
-        let failures = pair.failures - pair.overcount;
-        if failures == 1 || pair.shown_name().is_none() {
-            let has_recurred = failures >= FAILURES_OF_DEVICE && now.since(pair.first_seen) >= RECURRENCE_OF_DEVICE;
-            pair.is_name_hidden = !has_recurred && has_no_account();
+        if pair.failures - pair.overcount == 1 || pair.name.is_empty() {
+            pair.is_real_name = is_real_name();
             if pair.name.is_empty() {
                 pair.name = cut(device.name);
             }
@@ -294,7 +287,7 @@ fn first_bind(&Device { key, name, source, listener }: &Device<'_>, tally: Tally
         first_seen: now,
         last_seen: now,
         forgotten_until: None,
-        is_name_hidden: false,
+        is_real_name: false,
     }
 }
 

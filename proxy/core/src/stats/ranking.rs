@@ -11,6 +11,10 @@ use crate::time::Tick;
 /// A device that has been inactive for longer is assumed to no longer send an old password.
 pub const ACTIVE_FOR: Duration = Duration::from_secs(86_400);
 
+/// A name that has failed this many times, over a minimum period, comes from a device.
+const FAILURES_OF_DEVICE: u64 = 3;
+const RECURRENCE_OF_DEVICE: Duration = Duration::from_secs(600);
+
 /// A name and a source that sends incorrect passwords.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Offender {
@@ -30,16 +34,18 @@ pub struct Offender {
     pub last_seen: Tick,
     /// The time of the last bind before the counts of this name and source were restarted, if they were.
     pub forgotten_until: Option<Tick>,
-    /// True if the name has no account, and may be a password that a user typed into the wrong field.
+    /// True if the name is known to have an account, or has logged in.
     #[serde(skip)]
-    pub is_name_hidden: bool,
+    pub is_real_name: bool,
 }
 
 impl Offender {
-    /// Returns the name, unless only its short hash may be shown. A name that was hidden when it was handed over by
-    /// another member is empty.
+    /// Returns the name, unless it may be a password that a user typed into the wrong field. Only its short hash may be
+    /// shown then. A name that was hidden when it was handed over by another member is empty.
     pub fn shown_name(&self) -> Option<&[u8]> {
-        (!self.is_name_hidden && !self.name.is_empty()).then_some(&self.name)
+        let has_recurred = self.failures.saturating_sub(self.overcount) >= FAILURES_OF_DEVICE
+            && self.last_seen.since(self.first_seen) >= RECURRENCE_OF_DEVICE;
+        ((self.is_real_name || has_recurred) && !self.name.is_empty()).then_some(&self.name)
     }
 
     /// Returns the counts of this name and source in the form in which it may be sent to another member.

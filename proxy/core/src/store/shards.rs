@@ -12,7 +12,6 @@ use super::key::{Credential, Digest, NameKey};
 use super::shard::{PreviousKey, SWEEP_SLOTS_PER_LOCK, Shard};
 use super::ttl::EventTime;
 use super::verdict::Verdict;
-use crate::account::{PasswordVersion, decide};
 use crate::time::Tick;
 
 /// Number of shards in a large store. A small store has fewer, so that its names spread evenly.
@@ -154,11 +153,6 @@ impl<W> Shards<W> {
     /// Returns how often this member has rejected the password from the cache.
     pub(crate) fn hits(&self, credential: &Credential) -> u32 {
         credential.hashes().map(|(name, digest)| self.lock(&name).entries.hits(&name, &digest)).max().unwrap_or(0)
-    }
-
-    pub(crate) fn has_failure_without_account(&self, name: &NameKey, now: Tick) -> bool {
-        let without_account = Some(decide::for_ttl(PasswordVersion::NO_ACCOUNT));
-        self.lock(name).entries.live_facts(name, now).iter().any(|fact| fact.password_version == without_account)
     }
 
     /// Returns how many passwords have failed for the name since its last login, including those whose TTL is over.

@@ -14,6 +14,7 @@ use bindproxy_help_desk::api::{
 };
 use bindproxy_help_desk::finding::{Account, Coverage, Diagnosis, Failures, History, Protection, WrongPassword};
 use bindproxy_help_desk::words::shortened;
+use bindproxy_terminal::Escaped;
 
 use super::accounts::{self, Locked, LockedEntry};
 use super::name_search::NameSearch;
@@ -65,6 +66,14 @@ impl Api {
         );
         let Recorded { mut devices, coverage, has_overflowed, last_obstacle, right_password_at } =
             records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
+        // A name that may be a password is hidden in lists, but the help desk has typed this one.
+        for device in devices.iter_mut().filter(|device| device.name == device.short_hash) {
+            let short_hash =
+                |name: &str| ShortHash(self.shared.gate.cache().hasher().name_key(name.as_bytes()).short());
+            if let Some(name) = names.iter().find(|name| short_hash(name).to_string() == device.short_hash) {
+                device.name = Escaped(name.as_bytes()).to_string();
+            }
+        }
         self.describe(&mut devices).await;
         for device in &mut devices {
             device.person = device.person.take().or_else(|| person.clone());

@@ -363,7 +363,7 @@ mod tests {
 
     fn send(sketch: &mut stats::Offenders, key: NameKey, name: &[u8], host: u32, now: u64) {
         let device = Device { key, name, source: source(host), listener: &Arc::from("ldap") };
-        sketch.record(&device, Failed::Here(PasswordCounter::default()), || false, Tick(now));
+        sketch.record(&device, Failed::Here(PasswordCounter::default()), || true, Tick(now));
     }
 
     fn keys(octet: u8) -> Keys {
@@ -451,7 +451,7 @@ mod tests {
         let key = keys.name_keys(b"alice").current;
         let device = Device { key, name: b"alice", source: source(1), listener: &Arc::from("ldap") };
         let throttled = Failed::Throttled(PasswordCounter::one(&bindproxy_core::store::Digest([7; 16])));
-        (0..3).for_each(|now| sketch.record(&device, throttled, || false, Tick(now)));
+        (0..3).for_each(|now| sketch.record(&device, throttled, || true, Tick(now)));
         let shown = whole(&[("other", travelled(view(&sketch)))], &keys).offenders.remove(0);
         assert_eq!((shown.suppressed, shown.throttled, shown.passwords), (3, 3, 1));
         assert!(shown.only_throttled && !shown.has_old_password());

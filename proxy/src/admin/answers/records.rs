@@ -136,7 +136,7 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
         ),
     };
     for pair in &mut ranking.pairs {
-        pair.is_name_hidden = pair.is_name_hidden && !is_spelled_out(&pair.name);
+        pair.is_real_name |= is_spelled_out(&pair.name);
     }
     if containing.is_none() {
         ranking.forgotten_until = gate.drop_accepted_passwords(&mut ranking).max(ranking.forgotten_until);
@@ -151,7 +151,10 @@ pub(super) fn view(shared: &Shared, wanted: &Wanted) -> View {
     };
     complete.note_gap(milliseconds(forgotten.map(|until| now.since(until)).fold(KEPT_FOR, Duration::min)));
     let mut view = View::of(&ranking, now);
-    view.blocked = blocked::list(gate, |bind| is_wanted(&bind.key, &bind.name));
+    view.blocked = blocked::list(gate, |bind| {
+        let is_found = is_wanted(&bind.key, &bind.name);
+        is_found && (containing.is_none() || gate.is_real_name(bind.key, bind.source) || is_spelled_out(&bind.name))
+    });
     view.complete = Some(complete);
     view.aliases = aliases.iter().map(|(id, key)| (Hex(id.0), key.short())).collect();
     view

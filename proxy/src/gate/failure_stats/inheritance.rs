@@ -143,7 +143,7 @@ impl Gate {
         let mut devices = Vec::new();
         let mut losses = Vec::new();
         for table in &stats.devices {
-            let listed = table.lock().list(|_| true, now);
+            let listed = self.list_devices(table, |_| true, now);
             devices.extend(listed.pairs.into_iter().map(Offender::for_handover));
             let until = if self.has_nameless_failures() { Some(now) } else { listed.forgotten_until };
             losses.push(Losses { until, most_failures: listed.unlisted });

@@ -110,9 +110,24 @@ impl Gate {
             days.lock().record(Day::of_unix(self.failure_stats.unix(now)), failed);
         }
         let now = self.time.of(now);
-        let has_no_account = || self.accounts.has_no_account(&self.cache, &device.key, now);
-        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, has_no_account, now);
+        let is_real_name = || self.is_real_name(device.key, device.source);
+        self.failure_stats.devices[table_of(device.key.short())].lock().record(device, failed, is_real_name, now);
         self.count_towards_lockout(&device.key, failed, now);
+    }
+
+    /// Returns true if the name is known not to be a password that a user typed into the wrong field.
+    pub fn is_real_name(&self, key: NameKey, source: Source) -> bool {
+        self.accounts.is_real_name(&self.cache, &key)
+            || self.failure_stats.blocked.lock().get(key, source).is_some_and(BlockedBind::shows_account)
+    }
+
+    /// Copies devices from a table. A name may have logged in since its first failure, and may be shown from then on.
+    fn list_devices(&self, table: &Mutex<Offenders>, is_wanted: impl Fn(&Offender) -> bool, now: Tick) -> Ranking {
+        let mut listed = table.lock().list(is_wanted, now);
+        for pair in listed.pairs.iter_mut().filter(|pair| pair.shown_name().is_none()) {
+            pair.is_real_name = self.is_real_name(pair.key, pair.source);
+        }
+        listed
     }
 
     pub fn record_blocked(&self, name: &[u8], source: Source, obstacle: Obstacle) {
@@ -164,7 +179,7 @@ impl Gate {
     pub fn devices(&self, is_wanted: impl Fn(&Offender) -> bool, limit: usize) -> Ranking {
         let now = self.time.now();
         let lists = self.failure_stats.shown_devices().iter().map(|table| {
-            let mut listed = table.lock().list(|_| true, now);
+            let mut listed = self.list_devices(table, |_| true, now);
             listed.pairs.retain(&is_wanted);
             listed
         });
@@ -176,7 +191,7 @@ impl Gate {
         let now = self.time.now();
         let lists = self.failure_stats.shown_devices().iter().enumerate().filter_map(|(at, table)| {
             let names: Vec<u32> = names.iter().copied().filter(|name| table_of(*name) == at).collect();
-            (!names.is_empty()).then(|| table.lock().list(|pair| names.contains(&pair.key.short()), now))
+            (!names.is_empty()).then(|| self.list_devices(table, |pair| names.contains(&pair.key.short()), now))
         });
         lists.fold(Ranking::default(), Ranking::and).top(usize::MAX, now)
     }

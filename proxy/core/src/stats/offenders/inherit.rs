@@ -106,7 +106,7 @@ fn add_up(own: &mut Offender, other: Offender) {
         first_seen,
         last_seen,
         forgotten_until,
-        is_name_hidden: _,
+        is_real_name: _,
     } = other;
     if last_seen > own.last_seen {
         own.last_seen = last_seen;

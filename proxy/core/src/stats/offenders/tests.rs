@@ -35,7 +35,7 @@ fn record(sketch: &mut Offenders, name: u32, host: u32, now: u64) {
 }
 
 fn send(sketch: &mut Offenders, key: NameKey, name: &[u8], source: Source, failed: Failed, now: u64) {
-    sketch.record(&Device { key, name, source, listener: &"ldap".into() }, failed, || false, Tick(now));
+    sketch.record(&Device { key, name, source, listener: &"ldap".into() }, failed, || true, Tick(now));
 }
 
 #[test]
@@ -263,12 +263,12 @@ fn an_inactive_device_taken_over_from_another_member_evicts_no_active_one_and_ev
 }
 
 #[test]
-fn a_name_without_an_account_is_hidden_until_it_has_recurred_for_ten_minutes() {
+fn a_name_without_a_known_account_is_hidden_until_it_has_recurred_for_ten_minutes() {
     let listener = "ldap".into();
     let device = Device { key: key(1), name: b"s3cret", source: source(1), listener: &listener };
     let shown = |minutes: &[u64]| {
         let mut sketch = Offenders::new(10);
-        minutes.iter().for_each(|minute| sketch.record(&device, HERE, || true, Tick(minute * 60_000)));
+        minutes.iter().for_each(|minute| sketch.record(&device, HERE, || false, Tick(minute * 60_000)));
         let pair = top(&sketch, 1).remove(0);
         assert_eq!(pair.clone().for_handover().name.is_empty(), pair.shown_name().is_none());
         pair.shown_name().is_some()
