@@ -17,9 +17,10 @@ use bindproxy::codec::{build, frame};
 use bindproxy::metrics::Metrics;
 use bindproxy::worker::Shared;
 use bindproxy::worker::settings::{self, Settings};
-use bindproxy_core::account::{Lockout, LockoutPolicy};
+use bindproxy_core::account::{AccountId, Lockout, LockoutPolicy};
 use bindproxy_core::stats::{Device, Failed, PasswordCounter};
-use bindproxy_core::store::{BindCache, Decision, HashKey, LdapVersion, Outcome, ShortHash, Source, Verdict};
+use bindproxy_core::store::record::{EventKind, RecordKey};
+use bindproxy_core::store::{BindCache, Decision, HashKey, LdapVersion, NameKey, Outcome, ShortHash, Source, Verdict};
 use bindproxy_help_desk::api::{ClusterReport, MemberReport, MemberStanding, Mode, ModeReport};
 use bindproxy_status::MemberState;
 use parking_lot::Mutex;
@@ -63,6 +64,7 @@ impl Member {
         let cache = self.shared.gate.cache();
         let credential = cache.hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let source = Source::from(IpAddr::from([10, 0, 0, 7]));
+        self.has_account(credential.name);
         let decide = || cache.decide(&credential, source, now, || unreachable!("nobody else asks"));
         let Decision::Lead(lease) = decide() else { panic!("nobody has asked the directory yet") };
         let _ = cache.settle(lease, Outcome::Verdict { verdict: verdict(49), upstream: "dc1".into() }, now);
@@ -72,6 +74,12 @@ impl Member {
             let failed = Failed::Here(PasswordCounter::one(&credential.digest));
             self.shared.gate.record_failure(0, &device, failed, self.shared.clock.now());
         }
+    }
+
+    /// Records that a read has found an account for the name, so that lists show it.
+    fn has_account(&self, name: NameKey) {
+        let (gate, account) = (&self.shared.gate, RecordKey::Account(AccountId(name.0)));
+        let _ = gate.cache().add_event(account, EventKind::Named(name), gate.time().now());
     }
 
     /// The directory accepts a password.

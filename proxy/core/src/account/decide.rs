@@ -322,7 +322,7 @@ impl Refused<'_> {
     }
 }
 
-fn refuses_without_checking(state: &AccountState) -> bool {
+pub(crate) fn refuses_without_checking(state: &AccountState) -> bool {
     state.lock.is_in_force()
         || matches!(
             state.status,

@@ -121,6 +121,8 @@ pub(super) struct LastRead {
     /// True if this read shows too many failures to forward a stale password (an old one that a device keeps sending).
     /// See [`Accounts::throttle_stale`].
     pub(super) throttles_stale: bool,
+    /// True if the account is locked, disabled, or expired.
+    pub(super) rejects_every_password: bool,
     /// See [`decide::age_of_reset`].
     pub(super) age_of_reset: Option<Duration>,
     pub(super) at: Tick,
@@ -255,6 +257,7 @@ impl Accounts {
             threshold,
             was_late: matches!(read.found, Found::Late),
             throttles_stale: false,
+            rejects_every_password: read.state().is_some_and(decide::refuses_without_checking),
             age_of_reset: read.state().and_then(decide::age_of_reset),
             at: now,
             policy_due_at,

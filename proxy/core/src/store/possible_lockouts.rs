@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use super::cache::BindCache;
 use super::entries::Entries;
+use super::flight::{Conclusion, Lease};
 use super::key::{Credential, NameKey};
 use super::rules::is_of_active_directory;
+use super::settle::Settled;
 use super::verdict::Verdict;
 use crate::time::Tick;
 
@@ -95,6 +97,13 @@ impl<W> BindCache<W> {
         }
         credential.hashes().for_each(|(name, _)| self.shards.lock(&name).entries.flag_name(&name, false));
         None
+    }
+
+    /// Gives up the lease of a cached password. The next waiter takes it, as with a guess. If the waiters got the cached
+    /// response instead, an attacker could recognize the password by making the first bind fail.
+    pub(crate) fn hand_over(&self, lease: Lease, now: Tick) -> Settled<W> {
+        let released = self.shards.lock(&lease.name()).hand_over(&lease, now);
+        Settled { class: None, conclusion: Conclusion::Fault, released, effects: Vec::new() }
     }
 
     /// Returns true if the directory has checked a password of the name after `time`, at any member.

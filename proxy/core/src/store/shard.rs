@@ -159,12 +159,17 @@ impl<W> Shard<W> {
     /// waiters get its answer. Otherwise the next one forwards its bind.
     #[must_use = "waiters stay parked until they are told"]
     pub(super) fn fault(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
-        let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let Credential { name, digest, previous: _, legacy: _ } = &lease.credential;
-        if let Some(verdict) = self.entries.peek(name, digest, now) {
-            let answer = |(waiter, _)| (waiter, Release::Answer(Arc::clone(&verdict)));
-            return flight.waiters.into_iter().map(answer).collect();
+        match self.entries.peek(name, digest, now) {
+            Some(verdict) => self.release(lease, &verdict),
+            None => self.hand_over(lease, now),
         }
+    }
+
+    /// Gives the lease to the next waiter.
+    #[must_use = "waiters stay parked until they are told"]
+    pub(super) fn hand_over(&mut self, lease: &Lease, now: Tick) -> Vec<(W, Release)> {
+        let Some(flight) = self.flights.finish(lease) else { return Vec::new() };
         let promoted = self.flights.hand_over(lease, flight, now);
         promoted.map(|(waiter, lease)| (waiter, Release::Forward(lease))).into_iter().collect()
     }

@@ -13,6 +13,7 @@ impl Member {
         let credential = gate.cache().hasher().credential(LdapVersion::V3, name.as_bytes(), password.as_bytes());
         let device = Device { key: credential.name, name: name.as_bytes(), source, listener: &"ldap".into() };
         let (passwords, now) = (PasswordCounter::one(&credential.digest), gate.time().now());
+        self.has_account(credential.name);
         for _ in 0..times {
             let failed = match gate.cache().decide(&credential, source, now, || unreachable!("nobody else asks")) {
                 Decision::Lead(lease) => {

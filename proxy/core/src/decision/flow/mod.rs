@@ -329,7 +329,7 @@ impl Flow {
         self.leave_queue(cache, out);
         let Some(lease) = self.lease.take() else { return };
         out.outcome = Some(BindOutcome::unanswered(self.shadow.would_be_refused()));
-        out.add(cache.settle(lease, Outcome::Fault, now));
+        out.add(if self.is_disguised { cache.hand_over(lease, now) } else { cache.settle(lease, Outcome::Fault, now) });
     }
 
     #[inline]

@@ -2,7 +2,6 @@
 
 use super::FlowContext;
 use super::events::Answered;
-use super::screen::account_of;
 use crate::decision::step::{Driver, Request};
 use crate::store::{Credential, Rejected};
 use crate::time::Tick;
@@ -11,8 +10,7 @@ use crate::time::Tick;
 /// disabled account, where OpenDJ even counts the correct password as a failure.
 #[cold]
 pub(super) fn note_rejection<D: Driver>(driver: &D, credential: &Credential, why: Rejected, now: Tick) {
-    let locked = &driver.accounts().locked;
-    if !locked.is_empty() && account_of(driver, credential).is_some_and(|(it, _)| locked.since(it, now).is_some()) {
+    if driver.accounts().last_read(&credential.name).is_some_and(|read| read.rejects_every_password) {
         return;
     }
     let Request { password, secret, .. } = driver.request();

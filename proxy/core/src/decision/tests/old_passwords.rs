@@ -127,7 +127,7 @@ fn an_unmarked_failure_from_the_disk_stays_there_for_a_day_despite_reboots_unles
     let everything = site.cache.save(Role::Single, || (site.now, site.now));
     reboot(&mut site, everything);
     site.wait(2.0 * HOUR);
-    site.bind("a", "qualifies");
+    assert!(!site.sends(1, "qualifies") && !site.sends(1, "marked"));
     for (hours, expected) in [(21.0, [true; 3]), (2.0, [true, true, false])] {
         let saved = disk(&site);
         reboot(&mut site, saved);

@@ -25,7 +25,7 @@ fn silently_locked(name: &str) -> Site {
 fn openly_locked() -> Site {
     let mut site = Site { diagnostic: WRONG, ..Site::cache_alone() };
     assert_eq!(["old", "old"].map(|password| site.bind("a", password)), ["send", "remembered"]);
-    site.diagnostic = LOCKED;
+    (site.diagnostic, site.counts) = (LOCKED, false);
     assert_eq!(site.bind("a", "guess"), "send");
     site
 }
@@ -48,11 +48,10 @@ fn a_cached_password_takes_the_steps_of_a_guess_without_being_forwarded() {
 #[test]
 fn identical_binds_wait_for_a_cached_password_as_they_do_for_a_guess() {
     let site = &mut silently_locked("a");
-    let [mut first, second, third] = [(); 3].map(|()| Bind::begin(site, "a", "right"));
+    let [mut first, mut second, third] = [(); 3].map(|()| Bind::begin(site, "a", "right"));
     assert!([&second, &third].iter().all(|bind| matches!(bind.step, Step::AwaitIdentical(()))));
     // If the first one gets no connection, the next one takes its place, and is not forwarded either.
     first.flow.abandon(&site.cache, site.now, &mut first.out);
-    let mut second = second;
     assert!(matches!(second.tell(site, first.release()), Step::Imitate { .. }));
     assert!(matches!(second.tell(site, StepResult::Imitated(Ok(()))), Step::Refuse { .. }));
     assert!(matches!(second.out.released[..], [((), Release::Answer(_))]));
