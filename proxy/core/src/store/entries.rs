@@ -11,8 +11,8 @@ use super::explain::EntryExplanation;
 use super::fact::{FailureFact, Stamp};
 use super::key::{Digest, NameKey};
 use super::merge::FailureStatus;
-use super::old_passwords::{MAX_AGE_WITHOUT_MARK, Proof};
-use super::possible_lockouts::Rejections;
+use super::proof::{MAX_AGE_WITHOUT_MARK, Proof};
+use super::rejections::Rejections;
 use super::slab::{ClockHand, Slab};
 use super::ttl::{EventTime, Ttls};
 use super::verdict::Verdict;
@@ -347,7 +347,7 @@ impl Entries {
         let &Failure { name, digest, verdict, stamp, since, expires, level, password_version, source } = failure;
         let live = expires > now;
         if let Some(entry) = self.find(&name, &digest).and_then(|slot| self.slab.get_mut(slot)) {
-            entry.proof = entry.proof.after(failure, stamp.at().since(entry.stamp.at()));
+            entry.proof = entry.proof.after(password_version, verdict, stamp.at().since(entry.stamp.at()));
             entry.is_from_disk = false;
             entry.verdict = Arc::clone(verdict);
             entry.stamp = stamp;
@@ -384,7 +384,7 @@ impl Entries {
             source: source as u16,
             level,
             live,
-            proof: Proof::Missing.after(failure, Duration::ZERO),
+            proof: Proof::Missing.after(password_version, verdict, Duration::ZERO),
             is_from_disk: false,
             may_be_locked: false,
         });

@@ -9,6 +9,7 @@ use super::cache::BindCache;
 use super::entries::Entries;
 use super::flight::{Conclusion, Lease};
 use super::key::{Credential, NameKey};
+use super::rejections::Rejections;
 use super::rules::is_of_active_directory;
 use super::settle::Settled;
 use super::verdict::Verdict;
@@ -16,20 +17,6 @@ use crate::time::Tick;
 
 /// A name with this many failures since its last login may be locked. OpenLDAP's responses do not reveal a lockout.
 const FAILURES_OF_POSSIBLE_LOCKOUT: usize = 5;
-/// For how long the duration of a name's rejections is used after the last of them.
-const DURATION_LIFETIME: Duration = Duration::from_secs(600);
-/// One bind that the directory was slow to reject must not stall a device's later binds for long.
-const MAX_DURATION: Duration = Duration::from_secs(1);
-
-/// How the directory has lately rejected the binds of a name that may be locked.
-#[derive(Clone, Debug)]
-pub(super) struct Rejections {
-    last_at: Tick,
-    /// The shortest is kept, because an attacker can slow a bind down, but cannot speed it up.
-    shortest: Duration,
-    /// The last response that said "locked", and when it arrived.
-    locked: Option<(Tick, Arc<Verdict>)>,
-}
 
 /// How the directory would reject an unknown password of a name that may be locked.
 pub(crate) struct PossibleLockout {
@@ -74,9 +61,7 @@ impl<W> BindCache<W> {
             }
             entries.flag_name(&name, true);
             let earlier = entries.rejections.remove(&name);
-            let shortest = earlier.as_ref().and_then(|it| it.duration(now)).unwrap_or(MAX_DURATION).min(duration);
-            let locked = locked.map(|verdict| (now, Arc::clone(verdict))).or(earlier.and_then(|it| it.locked));
-            entries.rejections.insert(name, Rejections { last_at: now, shortest, locked });
+            entries.rejections.insert(name, Rejections::after(earlier, locked, duration, now));
         }
     }
 
@@ -99,8 +84,8 @@ impl<W> BindCache<W> {
         None
     }
 
-    /// Gives up the lease of a cached password. The next waiter takes it, as with a guess. If the waiters got the cached
-    /// response instead, an attacker could recognize the password by making the first bind fail.
+    /// Gives up the lease of a cached password. The next waiter takes it, as with a guess. If the waiters got the
+    /// cached response instead, an attacker could recognize the password by making the first bind fail.
     pub(crate) fn hand_over(&self, lease: Lease, now: Tick) -> Settled<W> {
         let released = self.shards.lock(&lease.name()).hand_over(&lease, now);
         Settled { class: None, conclusion: Conclusion::Fault, released, effects: Vec::new() }
@@ -115,11 +100,5 @@ impl<W> BindCache<W> {
             shard.names.last_login(&name) >= Some(time)
                 || !shard.entries.stamps_since(&name, Some(time.next())).is_empty()
         })
-    }
-}
-
-impl Rejections {
-    fn duration(&self, now: Tick) -> Option<Duration> {
-        (now.since(self.last_at) < DURATION_LIFETIME).then_some(self.shortest)
     }
 }

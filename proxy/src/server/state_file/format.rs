@@ -1,7 +1,7 @@
 //! The contents of the state file. Pure.
 //!
 //! ```text
-//! header | nonce | encrypted: frames of facts, as between members, and their marks | the host's clock | counts | a sample of the hashes | tag
+//! header | nonce | encrypted: facts, as between members | marks | the host's clock | counts | sample hashes | tag
 //! ```
 
 use std::borrow::Borrow;

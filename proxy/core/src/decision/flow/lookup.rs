@@ -301,7 +301,7 @@ impl<D: Driver> FlowContext<'_, D> {
         self.refuse_unless_reset(verdict, sent, read).unwrap_or_else(|| self.retry())
     }
 
-    fn note_recheck(&mut self, read: &Read) -> Option<CurrentVersion> {
+    fn note_recheck(&self, read: &Read) -> Option<CurrentVersion> {
         self.accounts.note(self.cache, self.flow.credential.name, read, self.now)
     }
 

@@ -1,9 +1,9 @@
 //! Makes the proxy's rejections look like the directory's while a name may be locked and its account cannot be read.
 //!
-//! A phone keeps sending the current password to a locked account, and OpenLDAP rejects it like an incorrect one. If the
-//! cache then answered that password sooner than a guess, an attacker could test passwords without a limit. Forwarding
-//! it is no solution, because an old password would count again as soon as the lockout ends. So a cached password takes
-//! the steps of a guess, with [`Step::Imitate`] in place of [`Step::Send`].
+//! A phone keeps sending the current password to a locked account, and OpenLDAP rejects it like an incorrect one. If
+//! the cache then answered that password sooner than a guess, an attacker could test passwords without a limit.
+//! Forwarding it is no solution, because an old password would count again as soon as the lockout ends. So a cached
+//! password takes the steps of a guess, with [`Step::Imitate`] in place of [`Step::Send`].
 
 use std::sync::Arc;
 
