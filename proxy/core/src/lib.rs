@@ -19,7 +19,6 @@
 //! A module may import only the modules on the same line or lower:
 //!
 //! ```text
-//! origin_scope.rs            keeps a remote client's rejection from keeping local clients out
 //! decision/                  decides whether a bind is forwarded
 //! cluster/                   gossip, anti-entropy, and leases between members
 //! failover/                  decides which directory servers get clients
@@ -44,7 +43,6 @@ pub mod client_origin;
 pub mod cluster;
 pub mod decision;
 pub mod failover;
-pub mod origin_scope;
 pub mod search_cache;
 pub mod stats;
 pub mod store;

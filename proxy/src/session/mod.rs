@@ -69,7 +69,7 @@ pub struct Session {
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
-    /// The scope of the current bind, see [`bindproxy_core::origin_scope`].
+    /// The scope of the current bind, see [`bindproxy_core::decision::origin_scope`].
     bind_scope: Option<ClientOrigin>,
     client: ClientSide,
     searches: Searches,

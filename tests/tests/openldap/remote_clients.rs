@@ -5,6 +5,7 @@ use std::process::Command;
 use std::thread;
 
 use bindproxy::codec::code::{INSUFFICIENT_ACCESS_RIGHTS, INVALID_CREDENTIALS, SUCCESS};
+use bindproxy_tests::cluster::Cluster;
 use bindproxy_tests::free_ipa::time_after;
 use bindproxy_tests::guessing::{self, RIGHT};
 use bindproxy_tests::init::{Init, server};
@@ -195,6 +196,27 @@ fn local_clients_keep_logging_in_after_an_account_is_restricted_to_them() {
 }
 
 #[test]
+fn a_rejection_from_the_remote_address_does_not_answer_the_local_clients_of_another_member() {
+    let (files, hosts) = (Scratch::new("remote-clients"), [OtherHost::default(), OtherHost::default()]);
+    let cluster = Cluster::new(files.path(), "corp", 2);
+    let members = [0, 1].map(|number| configuration(hosts[number], "").member(&cluster.member(number), "").start());
+    for member in &members {
+        member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
+    }
+    let dn = add_account("only-local-cluster", "local");
+    logged_in(members[1].endpoint().connect(), &dn);
+    logged_in(members[0].endpoint().connect(), &dn);
+    let other = add_account("only-local-cluster-other", "any");
+    assert_eq!(members[1].endpoint().connect().bind(&other, "typo"), INVALID_CREDENTIALS);
+    members[0].wait_for_gauge("bindproxy_cache_entries", &[], 1.0);
+    assert_eq!(hosts[0].connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
+    members[1].wait_for_gauge("bindproxy_cache_entries", &[], 3.0);
+    for member in members.iter().rev() {
+        logged_in(member.endpoint().connect(), &dn);
+    }
+}
+
+#[test]
 fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejection() {
     let other_host = OtherHost::default();
     let own = Slapd::start(&Settings {
@@ -282,6 +304,9 @@ mod slow {
     use std::io;
     use std::net::{TcpListener, TcpStream};
 
+    use bindproxy_tests::lab::names::Names;
+    use bindproxy_tests::ports;
+
     use super::*;
 
     /// Returns a port on `::1` whose clients slapd takes for local ones.
@@ -298,6 +323,24 @@ mod slow {
             }
         });
         port
+    }
+
+    #[test]
+    #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
+    fn a_server_that_dns_lists_on_loopback_gives_remote_clients_no_local_permissions() {
+        let [user, victim] = ["remote-listed", "remote-listed-victim"].map(|uid| slapd().add_user(uid, RIGHT));
+        let (name_server, server) = (ports::free_loopback(&[53]), slapd().endpoint().socket_address());
+        let names = Names::start(name_server);
+        names.set_addresses("ldap.corp.test", vec![server.ip()]);
+        names.set_services("_ldap._tcp.corp.test", vec![(server.port(), "ldap.corp.test".to_owned())]);
+        let (files, other_host) = (Scratch::new("remote-clients"), OtherHost::default());
+        let proxy = Configuration::default()
+            .resolv_conf(&files.write("resolv.conf", format!("nameserver {name_server}\n")))
+            .written_upstream("name: corp, discover: {srv: _ldap._tcp.corp.test}, insecureAllowCleartext: true")
+            .listener(&other_host.listener())
+            .start();
+        let mut pair = [proxy.endpoint().connect(), other_host.connect()].map(|client| logged_in(client, &user));
+        assert_eq!(pair.each_mut().map(|client| is_taken_for_local(client, &victim)), [true, false]);
     }
 
     /// Needs root, to replace `/etc/hosts`.

@@ -12,9 +12,10 @@ use bindproxy_tests::guessing::{self, ATTACKER, RIGHT, Site, USER, login_from};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::proxy::{Configuration, Proxy};
 use bindproxy_tests::reading::ask;
+use bindproxy_tests::remote::OtherHost;
 use bindproxy_tests::request::Change;
 use bindproxy_tests::scratch::Scratch;
-use bindproxy_tests::slapd::Settings;
+use bindproxy_tests::slapd::{Settings, Slapd};
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 use rand::{RngExt as _, SeedableRng as _};
@@ -166,6 +167,25 @@ fn the_disk_has_no_hash_of_a_current_password_after_random_logins_typos_dn_patte
             }
         }
     }
+}
+
+#[test]
+fn the_disk_has_no_hash_of_a_password_that_is_rejected_only_for_remote_clients() {
+    let only_local = "to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 auth";
+    let access = [only_local, "to * by * read"].map(str::to_owned).into();
+    let (host, slapd) = (Host::start(), Slapd::start(&Settings { access, ..Settings::default() }));
+    let ([dn, witness], other_host) = (["mail", "witness"].map(|uid| slapd.add_user(uid, RIGHT)), OtherHost::default());
+    let proxy =
+        host.with_state_file(Configuration::in_front_of(&slapd.endpoint()).listener(&other_host.listener())).start();
+    assert_eq!(other_host.connect().bind(&dn, RIGHT), SUCCESS);
+    slapd.modify(&dn, &[(Change::Replace, "title", &[b"local"])]);
+    for _ in 0..3 {
+        assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
+        assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), SUCCESS);
+    }
+    poll_with_old_password(&proxy, &witness);
+    stop(proxy);
+    assert_eq!([host.reveals(&witness, "phone"), host.reveals(&dn, RIGHT)], [true, false]);
 }
 
 #[test]

@@ -18,6 +18,7 @@ pub mod judge;
 mod locked_accounts;
 mod locked_flow;
 pub mod login_queue;
+pub mod origin_scope;
 pub mod step;
 #[cfg(test)]
 mod tests;

@@ -11,6 +11,7 @@
 mod accepted;
 mod accounts;
 mod cache;
+mod doubts;
 mod effect;
 mod entries;
 mod eviction;

@@ -21,6 +21,8 @@ pub enum Rejected {
     AsIncorrect,
     /// The password was correct until it was replaced.
     AsReplaced,
+    /// The password has logged in under another hash, and may be rejected only from this client's origin.
+    ForOrigin,
 }
 
 impl Entries {
@@ -64,7 +66,7 @@ impl<W> BindCache<W> {
         for (name, digest) in credential.hashes() {
             let entries = &mut self.shards.lock(&name).entries;
             let Some(entry) = entries.get_mut(&name, &digest) else { continue };
-            if has_more_than_password {
+            if has_more_than_password || why == Rejected::ForOrigin {
                 entry.proof = Proof::Missing;
             } else if why == Rejected::AsReplaced || entry.proof.is_due(entry.stamp().at(), now) {
                 entries.mark_old_password(&name, &digest);

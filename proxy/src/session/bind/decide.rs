@@ -10,10 +10,10 @@ use std::time::Duration;
 use bindproxy_core::account::invisible;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
+use bindproxy_core::decision::origin_scope::RemoteRejection;
 use bindproxy_core::decision::step::{
     BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, Step, StepResult,
 };
-use bindproxy_core::origin_scope::RemoteRejection;
 use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::stats::{Failed, PasswordCounter};
 use bindproxy_core::store::{Outcome, ProvisionalFailure, Verdict};
@@ -267,7 +267,8 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     /// Releases the account's waiting binds, and reports the outcome of the directory's answer.
     fn settle(&mut self, simple: &SimpleBind<'_>, outcome: &BindOutcome) {
         if let Some(rejection) = self.remote_rejection.take() {
-            self.exchange.session.worker.shared.gate.origin_scopes().review(rejection, outcome);
+            let gate = &self.exchange.session.worker.shared.gate;
+            gate.publish(gate.origin_scopes().review(gate.cache(), rejection, outcome, gate.time().now()));
         }
         self.lock = None;
         if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (outcome.answer, &self.answer) {

@@ -1,8 +1,8 @@
-//! Connects a bind to [`bindproxy_core::origin_scope`], which decides whether it is hashed apart from the binds of the
+//! Connects a bind to [`bindproxy_core::decision::origin_scope`], which decides whether it is hashed apart from the binds of the
 //! other origin.
 
 use bindproxy_core::client_origin::ClientOrigin;
-use bindproxy_core::origin_scope::RemoteRejection;
+use bindproxy_core::decision::origin_scope::RemoteRejection;
 
 use super::BindExchange;
 use super::answer::Answer;
@@ -23,7 +23,9 @@ impl BindExchange<'_> {
                 gate.origin_scopes().note_accepted(gate.cache(), simple.request(), origin);
                 None
             }
-            (Some(_), None) => gate.origin_scopes().note_rejected(gate.cache(), simple.request(), origin),
+            (Some(_), None) => {
+                gate.origin_scopes().note_rejected(gate.cache(), simple.request(), origin, gate.time().now())
+            }
         }
     }
 

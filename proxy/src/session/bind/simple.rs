@@ -4,8 +4,8 @@
 use bindproxy_core::account::AccountId;
 use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::decision::account_lock::escape_lock_password;
+use bindproxy_core::decision::origin_scope::scoped_secret;
 use bindproxy_core::decision::step::{Request, SprayCheck};
-use bindproxy_core::origin_scope::scoped_secret;
 use bindproxy_core::store::sprays::{ObservedBind, SprayEvidence};
 use bindproxy_core::store::{LdapVersion, NameKey};
 use bindproxy_core::time::ProcessTick;
@@ -53,7 +53,7 @@ impl<'a> SimpleBind<'a> {
             return None;
         }
         let gate = &session.worker.shared.gate;
-        gate.origin_scopes().scope_of(gate.cache(), self.request(), session.link.origin())
+        gate.origin_scopes().scope_of(gate.cache(), self.request(), session.link.origin(), gate.time().now())
     }
 
     pub(super) fn request(&self) -> Request<'_> {

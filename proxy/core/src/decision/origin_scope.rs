@@ -12,10 +12,11 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
+use super::step::{BindOutcome, Request};
 use crate::account::decide::Retention;
 use crate::client_origin::ClientOrigin;
-use crate::decision::step::{BindOutcome, Request};
-use crate::store::{BindCache, Credential, PasswordDigest};
+use crate::store::{BindCache, Credential, PasswordDigest, StoreEffect};
+use crate::time::Tick;
 
 /// Only passwords that the directory has accepted are listed, so guesses cannot fill the table.
 const MAX_PASSWORDS: usize = 100_000;
@@ -27,7 +28,7 @@ pub struct OriginScopes {
 }
 
 /// A known-good password that was just rejected from 127.0.0.2.
-pub struct RemoteRejection(PasswordDigest);
+pub struct RemoteRejection(Box<Credential>);
 
 /// Returns what is hashed in place of `secret` for a bind with this scope. Stored hashes depend on the suffixes.
 pub fn scoped_secret(secret: &[u8], scope: ClientOrigin) -> Zeroizing<Vec<u8>> {
@@ -45,11 +46,13 @@ impl OriginScopes {
         cache: &BindCache<W>,
         request: Request<'_>,
         origin: ClientOrigin,
+        now: Tick,
     ) -> Option<ClientOrigin> {
-        let password = hash(cache, request).digest.password();
-        let is_listed = self.scoped.lock().get(&password) == Some(&origin);
-        // A restart empties the table, but keeps the remote client's failure and the local client's last login.
-        (is_listed || (origin == ClientOrigin::Local && was_last_login(cache, request, origin))).then_some(origin)
+        let credential = hash(cache, request);
+        let is_listed = self.scoped.lock().get(&credential.digest.password()) == Some(&origin);
+        // The table has only what this process has seen. The cache also has what other members or a restart have left.
+        let is_in_cache = || cache.is_in_doubt(&credential, now) || was_last_login(cache, request, origin);
+        (is_listed || (origin == ClientOrigin::Local && is_in_cache())).then_some(origin)
     }
 
     /// Notes that the directory has accepted a bind from `origin`. Call it before the cache learns that.
@@ -74,6 +77,7 @@ impl OriginScopes {
         cache: &BindCache<W>,
         request: Request<'_>,
         origin: ClientOrigin,
+        now: Tick,
     ) -> Option<RemoteRejection> {
         let credential = hash(cache, request);
         let password = credential.digest.password();
@@ -84,22 +88,33 @@ impl OriginScopes {
                 None
             }
             ClientOrigin::Remote
-                if cache.shards().is_last_good(&credential) || was_last_login(cache, request, origin) =>
+                if cache.shards().is_last_good(&credential)
+                    || cache.is_in_doubt(&credential, now)
+                    || was_last_login(cache, request, origin) =>
             {
                 self.with_room(|scoped| scoped.insert(password, ClientOrigin::Local));
-                Some(RemoteRejection(password))
+                Some(RemoteRejection(Box::new(credential)))
             }
             ClientOrigin::Remote => None,
         }
     }
 
     /// Ends the doubt if the account shows a password change, so that an old password fails only once, or if the
-    /// rejection was not cached.
-    pub fn review(&self, RemoteRejection(password): RemoteRejection, outcome: &BindOutcome) {
+    /// rejection was not cached. Otherwise, returns what tells the other members of it.
+    #[must_use = "effects must be published"]
+    pub fn review<W>(
+        &self,
+        cache: &BindCache<W>,
+        RemoteRejection(credential): RemoteRejection,
+        outcome: &BindOutcome,
+        now: Tick,
+    ) -> Vec<StoreEffect> {
         let is_cached = outcome.answer.is_some_and(|(_, class)| class.is_wrong());
-        if !is_cached || matches!(outcome.retention, Retention::UntilChange(_) | Retention::Briefly) {
-            self.scoped.lock().remove(&password);
+        if is_cached && !matches!(outcome.retention, Retention::UntilChange(_) | Retention::Briefly) {
+            return cache.put_in_doubt(&credential, now);
         }
+        self.scoped.lock().remove(&credential.digest.password());
+        Vec::new()
     }
 
     fn with_room<R>(&self, change: impl FnOnce(&mut HashMap<PasswordDigest, ClientOrigin>) -> R) -> R {
@@ -111,10 +126,21 @@ impl OriginScopes {
     }
 }
 
+/// Returns true if the name's last login was this password with a scope, even if it has failed since.
+pub(super) fn has_logged_in_with_scope<W>(cache: &BindCache<W>, request: Request<'_>) -> bool {
+    [ClientOrigin::Local, ClientOrigin::Remote].into_iter().any(|scope| {
+        let credential = hash_with_scope(cache, request, scope);
+        cache.shards().is_last_good(&credential) || cache.shards().was_last_good(&credential)
+    })
+}
+
 /// Returns true if the name's last login was this password with this scope.
 fn was_last_login<W>(cache: &BindCache<W>, request: Request<'_>, scope: ClientOrigin) -> bool {
-    let secret = scoped_secret(request.secret, scope);
-    cache.shards().is_last_good(&hash(cache, Request { secret: &secret, ..request }))
+    cache.shards().is_last_good(&hash_with_scope(cache, request, scope))
+}
+
+fn hash_with_scope<W>(cache: &BindCache<W>, request: Request<'_>, scope: ClientOrigin) -> Credential {
+    hash(cache, Request { secret: &scoped_secret(request.secret, scope), ..request })
 }
 
 fn hash<W>(cache: &BindCache<W>, request: Request<'_>) -> Credential {
