@@ -47,7 +47,7 @@ fn type_names_are_unique_within_the_core() {
     read(&Path::new(env!("CARGO_MANIFEST_DIR")).join("core/src"), &mut Vec::new(), &mut files);
     let mut types = BTreeMap::new();
     for (module, code) in &files {
-        for line in code.lines().filter(|line| !line.starts_with(' ')) {
+        for line in code.lines().filter(|line| !line.starts_with([' ', '#'])) {
             let words = line.split(|c: char| !c.is_ascii_alphanumeric());
             let name = words.skip_while(|word| !["struct", "enum", "trait", "type"].contains(word)).nth(1);
             let other = name.and_then(|name| types.insert(name, module));

@@ -46,6 +46,8 @@ pub struct Settings {
     pub is_empty: bool,
     /// Access rules in place of those that let everybody read everything.
     pub access: Vec<String>,
+    /// Access rules that precede the one for `userPassword`.
+    pub first_access: &'static [&'static str],
     /// Entries that match this filter cannot log in. slapd has no other way to disable an account.
     pub disabled: Option<&'static str>,
     /// How many seconds the server's clock runs ahead. Needs the package libfaketime.
@@ -457,6 +459,7 @@ chain-idassert-bind bindmethod=simple binddn={ADMIN} credentials={ADMIN_PASSWORD
     } else {
         settings.access.iter().map(|rule| format!("access {rule}\n")).collect()
     };
+    let first_access: String = settings.first_access.iter().map(|rule| format!("access {rule}\n")).collect();
     let global = settings.global;
     let after_database = &settings.after_database;
     let replica = if settings.is_replica { format!("updatedn {ADMIN}") } else { String::new() };
@@ -517,6 +520,7 @@ dbnosync
 index objectClass,uid eq
 {indexes}
 {disabled}
+{first_access}
 access to attrs=userPassword by self write by anonymous auth by * none
 {access}
 overlay ppolicy

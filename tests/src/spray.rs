@@ -101,7 +101,7 @@ pub fn dn(number: usize) -> String {
     Slapd::dn(&own(number).0)
 }
 
-fn own(number: usize) -> Login {
+pub fn own(number: usize) -> Login {
     let password = if GUESSED.contains(&number) { GUESSES[0].to_owned() } else { format!("own-{number}") };
     (format!("u{number:03}"), password)
 }

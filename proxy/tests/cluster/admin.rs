@@ -47,7 +47,10 @@ async fn the_admin_api_of_any_member_answers_for_the_whole_cluster() {
     let offenders = members[1].get("/api/v1/offenders");
     assert_eq!(offenders["offenders"].as_array().map(Vec::len), Some(1), "{offenders}");
     let alice = &offenders["offenders"][0];
-    assert_eq!((&alice["name"], &alice["suppressed"], &alice["overcount"]), (&json!(ALICE), &json!(5), &json!(0)));
+    assert_eq!(
+        (&alice["name"], &alice["suppressed"], &alice["overcount"]),
+        (&alice["shortHash"], &json!(5), &json!(0))
+    );
     assert_eq!((&alice["forwarded"], &alice["passwords"]), (&json!(1), &json!(1)));
     assert_eq!(alice["nodes"], json!(["corp-1", "corp-0", "corp-2"]));
     assert_eq!(offenders["answered"], json!(["corp-1", "corp-0", "corp-2"]));

@@ -39,7 +39,10 @@ fn explain_says_that_it_cannot_see_a_lockout_without_reading_accounts() {
     let said = about_refused(slapd, &proxy, &dn);
     assert!(said.starts_with("It is not known if") && said.contains("because `directory` is not set"), "{said}");
     assert!(said.ends_with("Someone is trying different passwords."), "{said}");
-    assert!(run(&proxy, &["flush", "unread"]).starts_with("No failure is cached for the name unread. A partial name"));
+    let known = slapd.add_user("told-known", "right");
+    assert_eq!(["right", "old"].map(|password| login(&proxy.endpoint(), &known, password)), [0, 49]);
+    assert!(run(&proxy, &["flush", "known"]).starts_with("No failure is cached for the name known. A partial name"));
+    assert!(!run(&proxy, &["flush", "unread"]).contains("told-unread"), "it has never logged in");
     assert!(run(&proxy, &["flush", "Her Name"]).contains("The name could not be looked up in a directory"));
     assert!(run(&proxy, &["flush", "told-unread"]).contains("3 entries"));
 }

@@ -23,12 +23,13 @@ use rustix::process::Signal;
 fn slapd() -> &'static Slapd {
     static SLAPD: std::sync::OnceLock<Slapd> = std::sync::OnceLock::new();
     SLAPD.get_or_init(|| {
-        let access = [
-            "to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 write by * none".to_owned(),
-            "to attrs=userPassword by peername.ip=127.0.0.1 write by self write by * auth".to_owned(),
-            format!("to * by peername.ip=127.0.0.1 read by dn.exact={} none by * read", Slapd::dn("shortsighted")),
+        let first_access = &[
+            "to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 write by * none",
+            "to attrs=userPassword by peername.ip=127.0.0.1 write by self write by * auth",
         ];
-        Slapd::start(&Settings { access: access.into(), ..Settings::default() })
+        let access =
+            format!("to * by peername.ip=127.0.0.1 read by dn.exact={} none by * read", Slapd::dn("shortsighted"));
+        Slapd::start(&Settings { first_access, access: vec![access], ..Settings::default() })
     })
 }
 
@@ -220,7 +221,7 @@ fn a_rejection_from_the_remote_address_does_not_answer_the_local_clients_of_anot
 fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejection() {
     let other_host = OtherHost::default();
     let own = Slapd::start(&Settings {
-        access: vec!["to filter=(title=local) by peername.ip=127.0.0.1 read".to_owned(), "to * by * read".to_owned()],
+        first_access: &["to filter=(title=local) by peername.ip=127.0.0.1 read"],
         ..Settings::default()
     });
     let dn = own.add_user("alice", RIGHT);
@@ -348,10 +349,7 @@ mod slow {
     #[cfg_attr(not(feature = "slow"), ignore = "make test-slow")]
     fn remote_clients_skip_a_name_that_resolves_to_ipv6_loopback_and_use_debians_host_name() {
         let slapd = Slapd::start(&Settings {
-            access: vec![
-                "to attrs=userPassword by peername.ip=127.0.0.1 read by * auth".to_owned(),
-                "to * by * read".to_owned(),
-            ],
+            first_access: &["to attrs=userPassword by peername.ip=127.0.0.1 read by * auth"],
             listens_everywhere: true,
             ..Settings::default()
         });

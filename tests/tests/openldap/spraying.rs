@@ -176,10 +176,12 @@ fn spraying_detection_adds_nothing_to_the_state_file() {
     let [with_it, without] = [("with", with(&slapd, "")), ("without", plain)].map(|(file, configuration)| {
         let cache = format!("keyFile: {}, stateFile: {}", key.display(), files.join(file).display());
         let mut proxy = configuration.section("cache", &cache).start();
-        // The state file keeps only failures that are repeated.
-        (0..3).for_each(|_| try_for(&proxy.endpoint(), 0..20, WINTER, 49));
+        try_for(&proxy.endpoint(), 0..20, WINTER, 49);
         assert_eq!(login(&proxy.endpoint(), &dn(GUESSED[0]), WINTER), 0);
         assert_eq!(sprayed(&proxy), usize::from(file == "with"));
+        // The state file keeps only the failures that are repeated after a login.
+        (0..20).for_each(|number| try_for(&proxy.endpoint(), number..number + 1, &spray::own(number).1, 0));
+        try_for(&proxy.endpoint(), 0..20, WINTER, 49);
         proxy.terminate();
         assert!(proxy.wait(PATIENCE).success());
         std::fs::read(files.join(file)).unwrap()

@@ -171,9 +171,8 @@ fn the_disk_has_no_hash_of_a_current_password_after_random_logins_typos_dn_patte
 
 #[test]
 fn the_disk_has_no_hash_of_a_password_that_is_rejected_only_for_remote_clients() {
-    let only_local = "to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 auth";
-    let access = [only_local, "to * by * read"].map(str::to_owned).into();
-    let (host, slapd) = (Host::start(), Slapd::start(&Settings { access, ..Settings::default() }));
+    let first_access = &["to filter=(title=local) attrs=userPassword by peername.ip=127.0.0.1 auth"];
+    let (host, slapd) = (Host::start(), Slapd::start(&Settings { first_access, ..Settings::default() }));
     let ([dn, witness], other_host) = (["mail", "witness"].map(|uid| slapd.add_user(uid, RIGHT)), OtherHost::default());
     let proxy =
         host.with_state_file(Configuration::in_front_of(&slapd.endpoint()).listener(&other_host.listener())).start();

@@ -35,9 +35,10 @@ impl Host {
         running
     }
 
-    /// Repeats an old password as a device does, which gets it into the state file.
+    /// Repeats an old password after a login, which gets it into the state file.
     fn cache_failure(&self, dn: &str) {
-        assert_eq!([(); 3].map(|()| self.login(dn, "old")), [INVALID_CREDENTIALS; 3]);
+        let codes = ["old", "right", "old"].map(|password| self.login(dn, password));
+        assert_eq!(codes, [INVALID_CREDENTIALS, 0, INVALID_CREDENTIALS]);
     }
 }
 

@@ -222,7 +222,7 @@ fn an_old_password_cached_during_a_slow_account_read_is_forwarded_at_most_once_a
 #[test]
 fn failures_that_are_withdrawn_after_a_missed_health_check_still_use_up_the_budget() {
     let sent = [false, true].map(|misses_checks| {
-        let mut site = Site { found: Some(Found::Late), ..Site::with_good_password(OpenLdap) };
+        let mut site = Site { found: Some(Found::Unreadable), ..Site::with_good_password(OpenLdap) };
         let mut withdrawn = 0;
         let sent = (0..10).filter(|_| {
             site.wait(1.0);
@@ -235,5 +235,5 @@ fn failures_that_are_withdrawn_after_a_missed_health_check_still_use_up_the_budg
         });
         (sent.count(), withdrawn)
     });
-    assert_eq!(sent, [(3, 0), (3, 3)]);
+    assert_eq!(sent, [(2, 0), (2, 2)]);
 }

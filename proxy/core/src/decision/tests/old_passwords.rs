@@ -126,8 +126,10 @@ fn an_unmarked_failure_from_the_disk_stays_there_for_a_day_despite_reboots_unles
     site.bind("a", "marked");
     let everything = site.cache.save(Role::Single, || (site.now, site.now));
     reboot(&mut site, everything);
-    site.wait(2.0 * HOUR);
-    assert!(!site.sends(1, "qualifies") && !site.sends(1, "marked"));
+    for password in ["qualifies", "marked"] {
+        site.wait(HOUR + 1.0);
+        assert!(!site.sends(1, password));
+    }
     for (hours, expected) in [(21.0, [true; 3]), (2.0, [true, true, false])] {
         let saved = disk(&site);
         reboot(&mut site, saved);
