@@ -13,7 +13,7 @@ use bindproxy_help_desk::api::CheckFinding;
 use crate::directory_server::connection::connect::{ConnectError, Dialer};
 use crate::directory_server::endpoint::Target;
 use crate::directory_server::endpoint::permits::Permits;
-use crate::service_account::ServiceAccount;
+use crate::service_account::{ReadError, ServiceAccount};
 use crate::upstream::targets::Targets;
 use crate::upstream::unpooled_reads;
 
@@ -42,6 +42,7 @@ pub(super) async fn finding(
     let problem = match service_account.survey(&mut connection, limit).await {
         Ok(remote) if shows_as_much(service_account, &remote, local) => return Some(CheckFinding::good(about)),
         Ok(_) => "less of the accounts or their policies can be read than from 127.0.0.1".to_owned(),
+        Err(ReadError::CredentialsRefused(_)) => "directory.bindDN is rejected, but works from 127.0.0.1".to_owned(),
         Err(error) => error.to_string(),
     };
     // The service account keeps its last survey. A running proxy must not go on with this one.
