@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::ask_coordinator::{AskCoordinator, AskCoordinatorStep, CoordinatorAnswer, LeaseResult};
 use bindproxy_core::decision::flow::{FirstLookup, Flow};
@@ -27,6 +28,7 @@ pub struct Presented<'a> {
     pub gate: &'a Arc<Gate>,
     pub request: Request<'a>,
     pub now: ProcessTick,
+    pub origin: Option<ClientOrigin>,
     pub sprays: Option<&'a dyn SprayCheck>,
 }
 
@@ -73,6 +75,10 @@ impl Driver for Presented<'_> {
 
     fn now(&self) -> Tick {
         self.gate.time.of(self.now)
+    }
+
+    fn origin(&self) -> Option<ClientOrigin> {
+        self.origin
     }
 
     fn new_waiter(&self) -> (Waiter, Ticket) {

@@ -22,7 +22,7 @@ pub(super) enum NoLease {
 impl Gate {
     pub(super) fn present<'a>(self: &'a Arc<Self>, name: &'a [u8], password: &'a [u8]) -> Presented<'a> {
         let request = Request::without_controls(name, password);
-        Presented { gate: self, request, now: self.clock.now(), sprays: None }
+        Presented { gate: self, request, now: self.clock.now(), origin: None, sprays: None }
     }
 
     /// Returns the attempt at [`Step::Send`], as soon as no member has an identical attempt in flight. Gives up

@@ -28,7 +28,6 @@ use std::sync::{Arc, OnceLock};
 use bindproxy_core::account::AccountId;
 use bindproxy_core::decision::Accounts;
 use bindproxy_core::decision::login_queue::{AcceptedLogin, LoginRate};
-use bindproxy_core::decision::origin_scope::OriginScopes;
 use bindproxy_core::decision::step::Slots;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{BindCache, FlushScope, Flushed, NameKey, Outcome, Release, StoreEffect, UnknownChanges};
@@ -58,7 +57,6 @@ pub struct Gate {
     /// The states of accounts that were read lately.
     accounts: Accounts,
     login_slots: LoginSlots,
-    origin_scopes: OriginScopes,
     sprays: SprayWatch,
     new_blocks: Mutex<Vec<NewBlock>>,
     unknown_changes: Mutex<UnknownChanges>,
@@ -84,7 +82,6 @@ impl Gate {
             time: Arc::new(time),
             accounts: Accounts::default(),
             login_slots: LoginSlots::default(),
-            origin_scopes: OriginScopes::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
             new_blocks: Mutex::default(),
             unknown_changes: Mutex::default(),
@@ -109,10 +106,6 @@ impl Gate {
 
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
-    }
-
-    pub fn origin_scopes(&self) -> &OriginScopes {
-        &self.origin_scopes
     }
 
     pub fn sprays(&self) -> &SprayWatch {

@@ -69,8 +69,8 @@ pub struct Session {
     source: Source,
     /// `None` for a client of a unix socket.
     address: Option<ClientAddress>,
-    /// The scope of the current bind, see [`bindproxy_core::decision::origin_scope`].
-    bind_scope: Option<ClientOrigin>,
+    /// The client's origin, if a directory on this host could get binds from both when the current bind began.
+    bind_origin: Option<ClientOrigin>,
     client: ClientSide,
     searches: Searches,
     operations: Operations,
@@ -133,7 +133,7 @@ impl Session {
             handle,
             source: address.as_ref().map_or_else(Source::local, |client| client.address().into()),
             address,
-            bind_scope: None,
+            bind_origin: None,
             client: ClientSide::new(client),
             searches: Searches::default(),
             operations: Operations::default(),

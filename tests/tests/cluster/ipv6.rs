@@ -34,7 +34,7 @@ fn on_ipv6_only_pods_members_find_each_other_and_answer_health_probes() {
         "bindproxy.yaml",
         format!(
             "listeners: [{{name: ldap, address: '[::]:3389'}}]\n\
-             upstreams: [{{name: directory, host: '::1', port: 389}}]\n\
+             upstreams: [{{name: directory, host: 127.0.0.1, port: 389}}]\n\
              admin: {{address: '[::]:9390'}}\n{}",
             member.sections("")
         ),

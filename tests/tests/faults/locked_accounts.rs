@@ -9,7 +9,7 @@ use bindproxy_tests::request;
 use bindproxy_tests::stale_device::login;
 use bindproxy_tests::wait::{self, PATIENCE};
 
-use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, fixture};
+use crate::fixture::{ALICE, ALICE_PASSWORD, BOB, BOB_PASSWORD, PATIENT, fixture, fixture_with};
 
 const OF_SAMBA: &str = "80090308: LdapErr: DSID-0C0903A9, comment: AcceptSecurityContext error, data 775, v1db1";
 const OF_389_DS: &str = "Exceed password retry limit. Please try later.";
@@ -53,4 +53,21 @@ fn a_cached_rejection_waits_for_the_directory_only_if_the_name_may_be_locked() {
         assert_eq!(phone.join().unwrap(), INVALID_CREDENTIALS);
     });
     assert_eq!([ALICE, BOB].map(|name| directory.binds(name)), [5, 1]);
+}
+
+#[test]
+fn the_next_bind_on_a_dedicated_connection_does_not_show_whether_the_first_was_cached() {
+    let policy = format!("{PATIENT}, reuseConnections: false");
+    let (directory, proxy) = fixture_with(|configuration| configuration.section("upstreamPolicy", &policy));
+    for password in ["1", "2", "3", "4", "old"] {
+        assert_eq!(login(&proxy.endpoint(), ALICE, password), INVALID_CREDENTIALS);
+    }
+    for password in ["guess", "old"] {
+        let mut client = proxy.endpoint().connect();
+        assert_eq!(client.bind(ALICE, password), INVALID_CREDENTIALS);
+        let anonymous = directory.binds("");
+        assert_eq!(client.bind(BOB, BOB_PASSWORD), SUCCESS);
+        assert_eq!(directory.binds(""), anonymous, "{password}");
+    }
+    assert_eq!([ALICE, ""].map(|name| directory.binds(name)), [6, 1]);
 }

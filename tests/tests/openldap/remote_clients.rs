@@ -171,29 +171,22 @@ fn a_rejection_from_the_remote_address_leaves_a_password_known_good_for_local_cl
             // Only a known-good password is forwarded after these.
             guessing::guess(&proxy.endpoint(), &dn, 0..2);
         }
-        let before = slapd().refused_binds(&dn);
-        for _ in 0..2 {
+        for _ in 0..4 {
             logged_in(proxy.endpoint().connect(), &dn);
-            assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
+            assert_eq!([(); 3].map(|()| other_host.connect().bind(&dn, RIGHT)), [INVALID_CREDENTIALS; 3]);
+            assert_eq!(slapd().failures(&dn), 1, "{name}");
         }
-        assert_eq!(slapd().refused_binds(&dn), before, "{name}");
     }
 }
 
-/// The same happens at an upgrade, when the proxy does not know from where the password was accepted.
 #[test]
-fn local_clients_keep_logging_in_after_an_account_is_restricted_to_them() {
+fn a_password_from_a_local_login_is_known_good_for_remote_clients() {
     let other_host = OtherHost::default();
-    for (name, proxy) in both_protections(other_host) {
-        let dn = add_account(&format!("restricted-{name}"), "any");
-        logged_in(proxy.endpoint().connect(), &dn);
-        logged_in(other_host.connect(), &dn);
-        slapd().modify(&dn, &[(request::Change::Replace, "title", &[b"local"])]);
-        for _ in 0..3 {
-            assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
-            logged_in(proxy.endpoint().connect(), &dn);
-        }
-    }
+    let proxy = guessing::start(&configuration(other_host, "").section("directory", "").section("softLockout", ""));
+    let dn = add_account("first-local", "any");
+    logged_in(proxy.endpoint().connect(), &dn);
+    guessing::guess(&proxy.endpoint(), &dn, 0..2);
+    logged_in(other_host.connect(), &dn);
 }
 
 #[test]
@@ -207,11 +200,8 @@ fn a_rejection_from_the_remote_address_does_not_answer_the_local_clients_of_anot
     let dn = add_account("only-local-cluster", "local");
     logged_in(members[1].endpoint().connect(), &dn);
     logged_in(members[0].endpoint().connect(), &dn);
-    let other = add_account("only-local-cluster-other", "any");
-    assert_eq!(members[1].endpoint().connect().bind(&other, "typo"), INVALID_CREDENTIALS);
-    members[0].wait_for_gauge("bindproxy_cache_entries", &[], 1.0);
     assert_eq!(hosts[0].connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);
-    members[1].wait_for_gauge("bindproxy_cache_entries", &[], 3.0);
+    members[1].wait_for_gauge("bindproxy_cache_entries", &[], 1.0);
     for member in members.iter().rev() {
         logged_in(member.endpoint().connect(), &dn);
     }
@@ -230,8 +220,7 @@ fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejectio
         .section("upstreamPolicy", PATIENT)
         .argument("--workers=1")
         .start();
-    let mut remote = logged_in(other_host.connect(), &dn);
-    let mut local = proxy.endpoint().connect();
+    let (mut remote, mut local) = (other_host.connect(), logged_in(proxy.endpoint().connect(), &dn));
     own.modify(&dn, &[(request::Change::Replace, "title", &[b"local"])]);
     let lookups = || proxy.metric("bindproxy_cache_lookups_total", &[]);
     own.process().signal(Signal::STOP);
@@ -246,15 +235,16 @@ fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejectio
 }
 
 #[test]
-fn an_old_password_fails_once_for_both_origins_unless_its_first_rejection_is_in_doubt() {
+fn an_old_password_fails_once_for_both_origins_unless_it_has_never_logged_in_from_the_remote_address() {
     let other_host = OtherHost::default();
     for (name, proxy) in both_protections(other_host) {
-        // With the cache alone, a password change looks like a restriction to local clients.
-        for (first, failures) in [(0, 1), (1, if name == "cache" { 2 } else { 1 })] {
-            let dn = add_account(&format!("old-at-both-{name}-{first}"), "any");
+        // With the cache alone, a password change then looks like a restriction to local clients.
+        for (logins, first, failures) in [(2, 0, 1), (2, 1, 1), (1, 0, 1), (1, 1, if name == "cache" { 2 } else { 1 })]
+        {
+            let dn = add_account(&format!("old-at-both-{name}-{logins}-{first}"), "any");
             let connect =
                 |turn: usize| if turn.is_multiple_of(2) { proxy.endpoint().connect() } else { other_host.connect() };
-            (0..4).for_each(|turn| drop(logged_in(connect(turn), &dn)));
+            (0..logins).for_each(|turn| drop(logged_in(connect(turn), &dn)));
             let changed = time_after(-60);
             slapd().modify(&dn, &[(request::Change::Replace, "userPassword", &[b"new"])]);
             slapd().modify(&dn, &[(request::Change::Replace, "pwdChangedTime", &[changed.as_bytes()])]);
@@ -274,9 +264,11 @@ fn check(proxy: &Proxy) -> (bool, String) {
 fn check_tries_the_service_account_from_both_addresses() {
     let files = Scratch::new("remote-clients");
     let password = files.write("password", RIGHT);
-    for (uid, title, problem) in
-        [("remote-reader", "any", None), ("local-reader", "local", Some("rejected")), ("shortsighted", "any", Some(""))]
-    {
+    for (uid, title, problem) in [
+        ("remote-reader", "any", None),
+        ("local-reader", "local", Some("works from 127.0.0.1")),
+        ("shortsighted", "any", Some("")),
+    ] {
         let dn = slapd().add_user_with(uid, RIGHT, &[("title", title)]);
         let directory = format!("bindDN: '{dn}', passwordFile: {}", password.display());
         let proxy = configuration(OtherHost::default(), "").section("directory", &directory).start();

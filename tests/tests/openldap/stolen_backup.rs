@@ -176,7 +176,7 @@ fn the_disk_has_no_hash_of_a_password_that_is_rejected_only_for_remote_clients()
     let ([dn, witness], other_host) = (["mail", "witness"].map(|uid| slapd.add_user(uid, RIGHT)), OtherHost::default());
     let proxy =
         host.with_state_file(Configuration::in_front_of(&slapd.endpoint()).listener(&other_host.listener())).start();
-    assert_eq!(other_host.connect().bind(&dn, RIGHT), SUCCESS);
+    assert_eq!(login(&proxy.endpoint(), &dn, RIGHT), SUCCESS);
     slapd.modify(&dn, &[(Change::Replace, "title", &[b"local"])]);
     for _ in 0..3 {
         assert_eq!(other_host.connect().bind(&dn, RIGHT), INVALID_CREDENTIALS);

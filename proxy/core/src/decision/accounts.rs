@@ -7,6 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::locked_accounts::LockedAccounts;
+use super::remote_logins::RemoteLogins;
 use crate::account::decide::{self, CurrentVersion};
 use crate::account::policy_discovery::POLICY_DISCOVERY_INTERVAL;
 use crate::account::{AccountId, AccountPolicy, AccountState, Kind, Lockout, LockoutPolicy, PasswordVersion};
@@ -106,6 +107,7 @@ pub struct Accounts {
     /// For each account with a blocked source, the time at which to read it again.
     block_checks: Mutex<HashMap<AccountId, Tick>>,
     pub(super) locked: LockedAccounts,
+    pub(super) remote_logins: RemoteLogins,
 }
 
 /// What the last read of a name's account has shown.
@@ -174,6 +176,7 @@ impl Accounts {
             bucket_count,
             block_checks: Mutex::default(),
             locked: LockedAccounts::default(),
+            remote_logins: RemoteLogins::default(),
         }
     }
 
@@ -329,6 +332,14 @@ impl Clone for Accounts {
     fn clone(&self) -> Self {
         let cached: Box<[_]> = self.all_buckets().iter().map(|bucket| Mutex::new(*bucket.lock())).collect();
         let block_checks = Mutex::new(self.block_checks.lock().clone());
-        Self { cached: cached.into(), bucket_count: self.bucket_count, block_checks, locked: self.locked.clone() }
+        // The exhaustive check has no remote clients.
+        let remote_logins = RemoteLogins::default();
+        Self {
+            cached: cached.into(),
+            bucket_count: self.bucket_count,
+            block_checks,
+            locked: self.locked.clone(),
+            remote_logins,
+        }
     }
 }

@@ -18,7 +18,7 @@ pub mod judge;
 mod locked_accounts;
 mod locked_flow;
 pub mod login_queue;
-pub mod origin_scope;
+mod remote_logins;
 pub mod step;
 #[cfg(test)]
 mod tests;

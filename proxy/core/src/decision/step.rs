@@ -15,6 +15,7 @@ use super::unprotected::UnprotectedAttempt;
 use crate::account::decide::Retention;
 use crate::account::invisible::Sign;
 use crate::account::{AccountId, ClockSample};
+use crate::client_origin::ClientOrigin;
 use crate::stats::lock_sightings::BindAtLock;
 use crate::store::{
     BindCache, Conclusion, Credential, LdapVersion, NameKey, Outcome, Release, Settled, StoreEffect, Verdict,
@@ -44,6 +45,11 @@ pub trait Driver {
     fn is_owned_by_peer(&self, credential: &Credential) -> bool;
     /// Returns the number of members, including this one.
     fn members(&self) -> u32;
+
+    /// Returns the client's origin, if a directory on this host may get binds from both origins.
+    fn origin(&self) -> Option<ClientOrigin> {
+        None
+    }
 
     /// Returns the check for password spraying, or `None` if `spraying` is not configured.
     fn sprays(&self) -> Option<&dyn SprayCheck> {

@@ -1,26 +1,49 @@
-//! Tells the other members that a failure may not apply to their local clients.
+//! Tracks the failures that are *in doubt*, because they may apply only to clients on other hosts.
 //!
-//! Such a failure gets a copy under a name hash that no name has. The copy is gossiped and expires like any failure,
-//! but answers no bind.
+//! The mark is an expired failure under a name hash that no name has. It is therefore gossiped, kept through a restart,
+//! and dropped like any failure, but answers no bind.
+
+use std::sync::Arc;
 
 use super::cache::BindCache;
 use super::effect::StoreEffect;
+use super::fact::{Fact, FailureFact, Stamp};
+use super::flight::Lease;
 use super::key::{Credential, NameKey};
-use super::rotation::Hashes;
+use super::verdict::Verdict;
 use crate::time::Tick;
 
-fn of_copy((name, digest): Hashes) -> Hashes {
-    (NameKey(name.0.map(|byte| !byte)), digest)
+/// The state of a mark, which is stored as its escalation level.
+#[derive(Clone, Copy)]
+pub(crate) enum Doubt {
+    Open = 0,
+    Resolved = 1,
+}
+
+fn name_of_mark(name: NameKey) -> NameKey {
+    NameKey(name.0.map(|byte| !byte))
 }
 
 impl<W> BindCache<W> {
+    /// Marks the password's failures up to the attempt of `lease`.
     #[must_use = "effects must be published"]
-    pub(crate) fn put_in_doubt(&self, credential: &Credential, now: Tick) -> Vec<StoreEffect> {
-        credential.hashes().filter_map(|hashes| self.copy_failure(hashes, of_copy(hashes), now)).collect()
+    pub(crate) fn set_doubt(&self, lease: &Lease, doubt: Doubt, now: Tick) -> Vec<StoreEffect> {
+        let mark = |(name, digest)| {
+            let name = name_of_mark(name);
+            let earlier = self.failure(&name, &digest, now).map_or(0, |it| it.stamp.bits().saturating_add(1));
+            let stamp = Stamp::new(lease.sent_at, self.origin()).max(Stamp::from_bits(earlier));
+            let (level, verdict) = (doubt as u8, Arc::new(Verdict::invalid_credentials()));
+            let fact = FailureFact { name, digest, stamp, expires: now, level, password_version: None, verdict };
+            self.merge_copy(Fact::Failure(fact), now)
+        };
+        lease.credential().hashes().filter_map(mark).collect()
     }
 
     pub(crate) fn is_in_doubt(&self, credential: &Credential, now: Tick) -> bool {
-        let has_failure = |(name, digest): Hashes| self.failure(&name, &digest, now).is_some();
-        credential.hashes().any(|hashes| has_failure(hashes) && has_failure(of_copy(hashes)))
+        credential.hashes().any(|(name, digest)| {
+            let Some(failure) = self.failure(&name, &digest, now) else { return false };
+            let mark = self.failure(&name_of_mark(name), &digest, now);
+            mark.is_some_and(|mark| mark.level == Doubt::Open as u8 && mark.stamp.at() >= failure.stamp.at())
+        })
     }
 }

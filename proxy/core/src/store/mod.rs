@@ -61,6 +61,7 @@ mod without_secrets;
 pub(crate) use accepted::USUAL_ANSWER_TIME;
 pub use accepted::{AcceptedPassword, PasswordTrace};
 pub use cache::{BindCache, CachedFailure, FLUSH_ATTEMPT_LIFETIME, SWEEP_SLOTS_PER_SHARD};
+pub(crate) use doubts::Doubt;
 pub use effect::{Delivery, NotRecorded, PurgeCause, StoreEffect};
 pub use entries::StoredFailure;
 pub use explain::{EntryExplanation, Explanation, NameQuery};

@@ -21,16 +21,15 @@ pub enum Rejected {
     AsIncorrect,
     /// The password was correct until it was replaced.
     AsReplaced,
-    /// The password has logged in under another hash, and may be rejected only from this client's origin.
-    ForOrigin,
 }
 
 impl Entries {
-    /// Notes that the name has logged in at `at`, with a password that has no failure.
-    pub(super) fn note_login(&mut self, name: &NameKey, at: Tick) {
+    /// Notes that the name has logged in at `at`, with a password that has no failure. `may_have_code` is false if that
+    /// password is known not to end in a one-time code.
+    pub(super) fn note_login(&mut self, name: &NameKey, at: Tick, may_have_code: bool) {
         self.update_name(name, |entry| {
-            if entry.proof != Proof::Complete && entry.stamp().at() <= at {
-                entry.proof = Proof::AwaitsRepeat { minutes: 0 };
+            if !matches!(entry.proof, Proof::Complete | Proof::AwaitsAnyRepeat) && entry.stamp().at() <= at {
+                entry.proof = if may_have_code { Proof::AwaitsRepeat { minutes: 0 } } else { Proof::AwaitsAnyRepeat };
             }
         });
     }
@@ -53,7 +52,7 @@ impl Entries {
 impl<W> BindCache<W> {
     /// Marks the password's failure if this rejection proves that the password is old. `secret` is what was hashed.
     ///
-    /// A hash of more than the password is never marked. With a control or a one-time code, a bind fails although its
+    /// A hash of more than the password is not marked. With a control or a one-time code, a bind fails although its
     /// password is the current one, and an attacker can guess the rest.
     pub fn note_rejection(
         &self,
@@ -62,11 +61,11 @@ impl<W> BindCache<W> {
         why: Rejected,
         now: Tick,
     ) {
-        let has_more_than_password = secret != password || ends_with_code(password);
         for (name, digest) in credential.hashes() {
             let entries = &mut self.shards.lock(&name).entries;
             let Some(entry) = entries.get_mut(&name, &digest) else { continue };
-            if has_more_than_password || why == Rejected::ForOrigin {
+            let needs_no_code = matches!(entry.proof, Proof::Complete | Proof::AwaitsAnyRepeat);
+            if secret != password || (ends_with_code(password) && !needs_no_code) {
                 entry.proof = Proof::Missing;
             } else if why == Rejected::AsReplaced || entry.proof.is_due(entry.stamp().at(), now) {
                 entries.mark_old_password(&name, &digest);

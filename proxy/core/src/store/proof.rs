@@ -20,6 +20,8 @@ pub(super) enum Proof {
     AwaitsRepeat {
         minutes: u8,
     },
+    /// The name has logged in without a one-time code, so even a password that seems to have one is old if it returns.
+    AwaitsAnyRepeat,
     Complete,
 }
 
@@ -32,14 +34,18 @@ impl Proof {
                 let elapsed = u8::try_from(elapsed.as_secs() / 60).unwrap_or(u8::MAX);
                 Self::AwaitsRepeat { minutes: minutes.saturating_sub(elapsed) }
             }
-            Self::Missing | Self::Complete => self,
+            Self::Missing | Self::AwaitsAnyRepeat | Self::Complete => self,
         }
     }
 
     /// Returns true if a rejection completes the proof for a failure whose latest attempt began at `failed_at`.
     #[inline]
     pub(super) fn is_due(self, failed_at: Tick, now: Tick) -> bool {
-        matches!(self, Self::AwaitsRepeat { minutes } if now.0 >= failed_at.0 + u64::from(minutes) * 60_000)
+        match self {
+            Self::AwaitsRepeat { minutes } => now.0 >= failed_at.0 + u64::from(minutes) * 60_000,
+            Self::AwaitsAnyRepeat => true,
+            Self::Missing | Self::Complete => false,
+        }
     }
 }
 

@@ -91,7 +91,7 @@ impl<W> BindCache<W> {
     }
 
     #[must_use = "effects must be published"]
-    fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
+    pub(super) fn merge_copy(&self, fact: Fact, now: Tick) -> Option<StoreEffect> {
         self.merge(&fact, now).changed.then(|| StoreEffect::Derived(Box::new(fact)))
     }
 }

@@ -105,7 +105,7 @@ impl<W> BindCache<W> {
             if is_outdated {
                 return RecordedSuccess::OUTDATED;
             }
-            self.shards.lock(&name).record_success(&name, &digest, lease.sent_at, ttls, now)
+            self.shards.lock(&name).record_success(&name, &digest, lease, ttls, now)
         };
         if self.suspects.is_active() {
             for (name, digest) in lease.credential.hashes() {

@@ -283,15 +283,16 @@ impl<W> Shard<W> {
         entries.void_failures(name, |digest, sent| names.status_of(name, digest, sent))
     }
 
-    /// Records that a password was valid in an attempt sent at `sent`.
+    /// Records that a password was valid in the attempt of `lease`.
     pub(super) fn record_success(
         &mut self,
         name: &NameKey,
         digest: &Digest,
-        sent: Tick,
+        lease: &Lease,
         ttls: &Ttls,
         now: Tick,
     ) -> RecordedSuccess {
+        let sent = lease.sent_at;
         if self.names.is_closed(name, digest, sent) {
             // The password was changed after the attempt was sent, so this may be the last success of the old password.
             // It must not become the last known-good password.
@@ -310,7 +311,7 @@ impl<W> Shard<W> {
                 }
                 self.entries.remove(name, &digest);
             }
-            self.entries.note_login(name, sent);
+            self.entries.note_login(name, sent, lease.is_one_time);
         }
         let news = self.names.succeeded(name, password, voids_failure, ttls.ttl, at);
         if news != SuccessNews::Nothing {
@@ -436,7 +437,7 @@ impl<W> Shard<W> {
         let ttl = ttls.max_ttl;
         let VoidedFailures { purged, ended, succeeded: right } = self.apply_name_facts(&name);
         if let Some(at) = after.successes[0].at.tick() {
-            self.entries.note_login(&name, at);
+            self.entries.note_login(&name, at, true);
         }
         let mut effects: Vec<StoreEffect> = right
             .into_iter()

@@ -123,7 +123,7 @@ pub struct UpstreamConnection {
     /// Set while a client keeps the connection to change its expired password.
     pub(crate) expired_login: Option<Arc<()>>,
     bound_as: BoundAs,
-    binds: BindHistory,
+    pub(crate) binds: BindHistory,
     pub(crate) message_ids: MessageIds,
     /// The value of [`super::endpoint::loop_guard::LoopGuard::loops_found`] when the connection was opened.
     loops_found: u64,

@@ -10,7 +10,6 @@ use std::time::Duration;
 use bindproxy_core::account::invisible;
 use bindproxy_core::decision::account_lock::AccountLock;
 use bindproxy_core::decision::login_queue::AcceptedLogin;
-use bindproxy_core::decision::origin_scope::RemoteRejection;
 use bindproxy_core::decision::step::{
     BindOutcome, FlowError, LOGIN_SLOT_TIMEOUT, RefusalReason, SlotResult, Step, StepResult,
 };
@@ -49,7 +48,6 @@ pub(super) struct FlowDriver<'e, 'a> {
     provisional: Option<ProvisionalFailure>,
     /// True if the directory's answer says that the account is locked or disabled.
     is_locked_or_disabled: bool,
-    remote_rejection: Option<RemoteRejection>,
 }
 
 impl<'e, 'a> FlowDriver<'e, 'a> {
@@ -64,14 +62,13 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             unanswered: None,
             provisional: None,
             is_locked_or_disabled: false,
-            remote_rejection: None,
         }
     }
 
     /// Performs the steps of the flow. Returns the bind if its client should not wait for the directory's answer.
     pub(super) async fn run(&mut self, mut step: Step<Ticket>) -> Option<Box<UnansweredBind>> {
         let request = self.exchange.request;
-        let simple = request.parsed().as_ref().and_then(SimpleBind::of)?.with_scope(self.exchange.session.bind_scope);
+        let simple = request.parsed().as_ref().and_then(SimpleBind::of)?;
         loop {
             if self.attempt.flow.is_second_try() && !self.exchange.needs_new_connection {
                 self.exchange.insist_on_new_connection();
@@ -128,12 +125,6 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                     }
                     return None;
                 }
-                Step::Refuse { verdict: _, reason: RefusalReason::StillWrong | RefusalReason::Coalesced }
-                    if self.exchange.has_gained_scope(&simple) =>
-                {
-                    self.exchange.starts_over = true;
-                    return None;
-                }
                 Step::Refuse { verdict, reason } => {
                     Box::pin(self.refuse(&simple, &verdict, reason)).await;
                     return None;
@@ -151,7 +142,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
     pub(super) async fn resume(&mut self, happened: StepResult) {
         let request = self.exchange.request;
         if let Some(simple) = request.parsed().as_ref().and_then(SimpleBind::of) {
-            let step = self.advance(&simple.with_scope(self.exchange.session.bind_scope), happened);
+            let step = self.advance(&simple, happened);
             self.run(step).await;
         }
     }
@@ -251,7 +242,6 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
             return StepResult::Answered(Outcome::Fault);
         };
         self.exchange.conclude(&answer);
-        self.remote_rejection = self.exchange.note_origin(&answer);
         // The decision flow learns of a rejection only after another account read, so tell the account's login queue
         // now. Otherwise the queue could release many logins with the same password meanwhile, and each would count as
         // a failure at the directory.
@@ -266,10 +256,6 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
 
     /// Releases the account's waiting binds, and reports the outcome of the directory's answer.
     fn settle(&mut self, simple: &SimpleBind<'_>, outcome: &BindOutcome) {
-        if let Some(rejection) = self.remote_rejection.take() {
-            let gate = &self.exchange.session.worker.shared.gate;
-            gate.publish(gate.origin_scopes().review(gate.cache(), rejection, outcome, gate.time().now()));
-        }
         self.lock = None;
         if let (Some((code::SUCCESS, _)), Some((_, sent_at))) = (outcome.answer, &self.answer) {
             self.report_success_to_login_queue(*sent_at);

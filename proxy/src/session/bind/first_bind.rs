@@ -55,7 +55,7 @@ impl BindExchange<'_> {
         Ok(())
     }
 
-    async fn send_anonymous_bind(&mut self) -> Result<(), Unanswered> {
+    pub(super) async fn send_anonymous_bind(&mut self) -> Result<(), Unanswered> {
         let anonymous = Bind::simple(1, "", b"");
         let started = self.session.worker.shared.clock.precise();
         if let Sent::Slow(mut slow) = self.write(&anonymous, PolicyControl::AsSent, started).await? {

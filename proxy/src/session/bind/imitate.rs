@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use super::BindExchange;
+use crate::directory_server::connection::BindHistory;
 use crate::refusal::Unanswered;
-use crate::upstream::pool::{CheckoutError, Need};
+use crate::upstream::pool::CheckoutError;
 
 /// A timer fires up to this much too late.
 const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
@@ -18,10 +19,17 @@ impl BindExchange<'_> {
     pub(super) async fn imitate_bind(&mut self, duration: Duration) -> Result<(), Unanswered> {
         let worker = self.session.worker.clone();
         let began = worker.shared.clock.precise();
-        self.attach(Need::SimpleBind).await?;
+        self.attach_for_sending().await?;
+        // Send and leave behind what a guess would, or an attacker could count the round trips of this bind or the next.
+        if self.session.link.would_pass_for_first_bind() {
+            self.send_first_bind().await?;
+        }
         let mut own = self.session.link.own().ok_or(CheckoutError::Unavailable)?;
-        // The client gets its rejection even if the read fails, because some servers allow no search before a bind.
-        if own.read_root(worker.with_settings(|settings| settings.request_timeout)).await.is_err() {
+        if own.binds() == BindHistory::NoBind {
+            self.send_anonymous_bind().await?;
+            self.session.link.own().ok_or(CheckoutError::Unavailable)?.count_first_bind_as_rejected();
+        } else if own.read_root(worker.with_settings(|settings| settings.request_timeout)).await.is_err() {
+            // The client still gets its rejection, because some servers allow no search before a bind.
             self.session.link.drop_connection();
         }
         self.session.link.log_out_and_detach(&worker.pool, &self.session.operations);

@@ -63,7 +63,7 @@ impl FlowDriver<'_, '_> {
         exchange.count_at_server(UpstreamResult::Timeout);
         let client = &mut *exchange.session;
         let mut session = Session::new(client.worker.clone(), client.listener.clone(), Transport::Taken, None);
-        (session.source, session.bind_scope) = (client.source, client.bind_scope);
+        (session.source, session.bind_origin) = (client.source, client.bind_origin);
         client.link.hand_over_bind(&mut session.link);
         exchange.leave_unanswered(Unanswered::TimedOut);
         let request = exchange.request;

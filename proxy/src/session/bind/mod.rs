@@ -12,7 +12,6 @@ mod first_bind;
 mod forward;
 mod imitate;
 mod late_answer;
-mod origin_scope;
 mod plan;
 mod read_account;
 mod report;
@@ -63,8 +62,6 @@ pub(super) struct BindExchange<'a> {
     gap: Option<UnprotectedReason>,
     /// Set if the bind gets no response, so that the client must be disconnected.
     unanswered: Option<Unanswered>,
-    /// Set if the bind has not been sent or answered, and must be planned again.
-    starts_over: bool,
 }
 
 impl<'a> BindExchange<'a> {
@@ -80,22 +77,10 @@ impl<'a> BindExchange<'a> {
             last_read: None,
             gap: None,
             unanswered: None,
-            starts_over: false,
         }
     }
 
-    pub(super) async fn run(&mut self, mut plan: BindPlan) -> Next {
-        loop {
-            self.follow(plan).await;
-            if !std::mem::take(&mut self.starts_over) {
-                return self.unanswered.map_or(Next::Continue, |cause| Next::Disconnect(cause.into()));
-            }
-            let now = self.session.worker.now();
-            plan = BindPlan::of(self.session, self.request.parsed().as_ref(), now);
-        }
-    }
-
-    async fn follow(&mut self, plan: BindPlan) {
+    pub(super) async fn run(&mut self, plan: BindPlan) -> Next {
         match plan {
             BindPlan::Answer { verdict, name: _, password } => {
                 self.answer_locally(&verdict, RefusalReason::StillWrong, Failed::Here(password)).await;
@@ -111,6 +96,7 @@ impl<'a> BindExchange<'a> {
             BindPlan::ForwardOpaque(layer) => self.pass_opaque(layer).await,
             BindPlan::Refuse(refusal) => self.refuse(refusal),
         }
+        self.unanswered.map_or(Next::Continue, |cause| Next::Disconnect(cause.into()))
     }
 
     fn report(&self) -> BindReport<'_> {

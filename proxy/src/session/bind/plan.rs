@@ -55,8 +55,7 @@ impl BindPlan {
     pub(in crate::session) fn of(session: &mut Session, bind: Option<&BindRequest<'_>>, now: ProcessTick) -> Self {
         let Some(bind) = bind else { return Self::ForwardOpaque(Layer::Possible) };
         if let Some(simple) = SimpleBind::of(bind) {
-            session.bind_scope = simple.scope_in(session);
-            let simple = simple.with_scope(session.bind_scope);
+            session.bind_origin = session.has_both_origins().then(|| session.link.origin());
             return simple.present(session, now, |presented| Self::look_up(session, presented, now));
         }
         match bind.authentication {

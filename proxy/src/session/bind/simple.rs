@@ -2,9 +2,7 @@
 //! it to the detection of password spraying.
 
 use bindproxy_core::account::AccountId;
-use bindproxy_core::client_origin::ClientOrigin;
 use bindproxy_core::decision::account_lock::escape_lock_password;
-use bindproxy_core::decision::origin_scope::scoped_secret;
 use bindproxy_core::decision::step::{Request, SprayCheck};
 use bindproxy_core::store::sprays::{ObservedBind, SprayEvidence};
 use bindproxy_core::store::{LdapVersion, NameKey};
@@ -21,8 +19,7 @@ pub(super) struct SimpleBind<'a> {
     version: LdapVersion,
     name: &'a [u8],
     password: &'a [u8],
-    /// Set if more than the password is hashed.
-    secret: Option<Zeroizing<Vec<u8>>>,
+    with_controls: Option<Zeroizing<Vec<u8>>>,
 }
 
 /// Lets the core ask whether the password of this bind is being sprayed.
@@ -37,28 +34,12 @@ impl<'a> SimpleBind<'a> {
     pub(super) fn of(&BindRequest { version, name, authentication, controls }: &BindRequest<'a>) -> Option<Self> {
         let Authentication::Simple(password) = authentication else { return None };
         let version = LdapVersion::from_number(version).filter(|_| !name.is_empty() && !password.is_empty())?;
-        Some(Self { version, name, password, secret: password_with_controls(password, controls) })
-    }
-
-    #[inline]
-    pub(super) fn with_scope(self, scope: Option<ClientOrigin>) -> Self {
-        let Some(scope) = scope else { return self };
-        Self { secret: Some(scoped_secret(self.request().secret, scope)), ..self }
-    }
-
-    /// Returns the scope that this bind needs now.
-    #[inline]
-    pub(super) fn scope_in(&self, session: &Session) -> Option<ClientOrigin> {
-        if !session.has_both_origins() {
-            return None;
-        }
-        let gate = &session.worker.shared.gate;
-        gate.origin_scopes().scope_of(gate.cache(), self.request(), session.link.origin(), gate.time().now())
+        Some(Self { version, name, password, with_controls: password_with_controls(password, controls) })
     }
 
     pub(super) fn request(&self) -> Request<'_> {
-        let &Self { version, name, password, ref secret } = self;
-        let secret = secret.as_deref().map_or_else(|| escape_lock_password(name, password), Vec::as_slice);
+        let &Self { version, name, password, ref with_controls } = self;
+        let secret = with_controls.as_deref().map_or_else(|| escape_lock_password(name, password), Vec::as_slice);
         Request { version, name, password, secret }
     }
 
@@ -66,7 +47,7 @@ impl<'a> SimpleBind<'a> {
     pub(super) fn present<R>(&self, session: &Session, now: ProcessTick, then: impl FnOnce(&Presented<'_>) -> R) -> R {
         let (gate, sprayed) = (&session.worker.shared.gate, Sprayed { session, bind: self, now });
         let sprays = gate.sprays().is_on().then_some::<&dyn SprayCheck>(&sprayed);
-        then(&Presented { gate, request: self.request(), now, sprays })
+        then(&Presented { gate, request: self.request(), now, origin: session.bind_origin, sprays })
     }
 
     /// Tells `spraying` what the bind has shown about its password.

@@ -12,7 +12,7 @@ use super::UpstreamLink;
 use crate::codec::bind::Bind;
 use crate::codec::frame::Peek;
 use crate::directory_server::connection::exclusive::ExclusiveConnection;
-use crate::directory_server::connection::{ExchangeError, PendingBind, PolicyControl};
+use crate::directory_server::connection::{BindHistory, ExchangeError, PendingBind, PolicyControl};
 use crate::net::stream::{Liveness, Transport};
 use crate::net::tunnel::{Broken, Transferred, Tunnel};
 use crate::service_account::ServiceAccount;
@@ -147,6 +147,10 @@ impl OwnConnection<'_> {
         let Some(id) = service_account.id() else { return false };
         service_account.log_in_ahead(&mut self.0.connection, limit).await;
         self.0.connection.is_service_account(id)
+    }
+
+    pub fn count_first_bind_as_rejected(&mut self) {
+        self.0.connection.binds = BindHistory::NoneAccepted;
     }
 
     pub async fn read_root(&mut self, limit: Duration) -> Result<Option<u32>, ExchangeError> {

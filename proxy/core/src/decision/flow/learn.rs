@@ -99,6 +99,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let is_idle_lock = is_idle_lock(&outcome, after);
         let answered = Answered { sent, after, refused, is_for_expiry };
         let retention = self.retention(&answered);
+        self.note_origin(&lease, &outcome, refused);
         let mut settled = self.cache.settle_by_state(lease, outcome, retention, self.now);
         let class = settled.class;
         if let Some(state) =

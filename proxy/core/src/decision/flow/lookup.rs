@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::lockout::{LockedStage, locked_account};
 use super::old_password::note_rejection;
+use super::origin::is_due_own_attempt;
 use super::possible_lockout::possible_lockout;
 use super::refusal::{mark_stale_if_from_device, wrong_password};
 use super::screen::{AccountRead, Screening, first_screening, needs_place};
@@ -150,6 +151,9 @@ fn look_up<D: Driver>(
     }
     let mut ticket = None;
     match cache.decide_by_state(credential, source, holds, now, || waiter(driver, &mut ticket)) {
+        Decision::Answer(_) if is_due_own_attempt(driver, credential, now) => {
+            skip_cache(driver, credential, source, now)
+        }
         Decision::Answer(verdict) => {
             if let Some(threshold) = reached_threshold {
                 out.effects.extend(mark_stale_if_from_device(cache, credential, driver.request().secret, threshold));
@@ -231,6 +235,9 @@ impl<D: Driver> FlowContext<'_, D> {
     fn lead(&mut self) -> Step<D::Ticket> {
         if self.flow.protection.is_shadow {
             return self.admit();
+        }
+        if let Some(step) = self.send_if_in_doubt() {
+            return step;
         }
         if self.flow.protection.reads_accounts()
             && let Some(remembered) = self.cache.remembered(&self.flow.credential, self.now)

@@ -29,6 +29,7 @@ mod learn;
 mod lockout;
 mod lookup;
 mod old_password;
+mod origin;
 mod possible_lockout;
 mod refusal;
 mod screen;
@@ -466,6 +467,11 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Rejects the bind, and gives the identical binds that wait for it the same answer.
     fn refuse(&mut self, verdict: Arc<Verdict>, reason: RefusalReason) -> Step<D::Ticket> {
+        if matches!(reason, RefusalReason::StillWrong | RefusalReason::Coalesced | RefusalReason::Throttled { .. })
+            && let Some(step) = self.send_if_in_doubt()
+        {
+            return step;
+        }
         let reason = if self.flow.is_disguised { RefusalReason::StillWrong } else { reason };
         self.imitate_directory(&verdict, reason).unwrap_or_else(|| self.refuse_at_once(verdict, reason))
     }

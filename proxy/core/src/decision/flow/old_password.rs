@@ -2,8 +2,7 @@
 
 use super::FlowContext;
 use super::events::Answered;
-use crate::decision::origin_scope::has_logged_in_with_scope;
-use crate::decision::step::Driver;
+use crate::decision::step::{Driver, Request};
 use crate::store::{Credential, Rejected};
 use crate::time::Tick;
 
@@ -14,9 +13,8 @@ pub(super) fn note_rejection<D: Driver>(driver: &D, credential: &Credential, why
     if driver.accounts().last_read(&credential.name).is_some_and(|read| read.rejects_every_password) {
         return;
     }
-    let (cache, request) = (driver.cache(), driver.request());
-    let why = if has_logged_in_with_scope(cache, request) { Rejected::ForOrigin } else { why };
-    cache.note_rejection(credential, (request.password, request.secret), why, now);
+    let Request { password, secret, .. } = driver.request();
+    driver.cache().note_rejection(credential, (password, secret), why, now);
 }
 
 impl<D: Driver> FlowContext<'_, D> {

@@ -117,6 +117,14 @@ fn the_current_password_with_a_used_one_time_code_is_not_saved() {
 }
 
 #[test]
+fn an_old_password_that_ends_in_six_digits_is_saved_after_a_login_without_them() {
+    for mut site in sites() {
+        assert!(!poll(&mut site, "anna010190", 3));
+        assert!(site.sends(1, "right") && poll(&mut site, "anna010190", 2));
+    }
+}
+
+#[test]
 fn an_unmarked_failure_from_the_disk_stays_there_for_a_day_despite_reboots_unless_it_qualifies() {
     let mut site = Site::reading(OpenLdap, 5);
     for password in ["marked", "qualifies", "unmarked"] {
