@@ -208,6 +208,36 @@ fn a_rejection_from_the_remote_address_does_not_answer_the_local_clients_of_anot
 }
 
 #[test]
+fn concurrent_local_logins_succeed_while_a_remote_client_keeps_failing_at_either_member() {
+    let (files, hosts) = (Scratch::new("remote-clients"), [OtherHost::default(), OtherHost::default()]);
+    let cluster = Cluster::new(files.path(), "corp", 2);
+    let first_access = &["to filter=(uid=mail) attrs=userPassword by peername.ip=127.0.0.1 auth"];
+    let own = Slapd::start(&Settings { first_access, ..Settings::default() });
+    // Several failures may come between two logins, as they would without the proxy.
+    own.modify(&format!("cn=default,ou=policies,{SUFFIX}"), &[(request::Change::Replace, "pwdMaxFailure", &[b"20"])]);
+    let dn = &own.add_user("mail", RIGHT);
+    let members = [0, 1].map(|number| {
+        let plain = Configuration::in_front_of(&own.endpoint()).listener(&hosts[number].listener());
+        let soft = plain.section("directory", "").section("softLockout", "").section("upstreamPolicy", PATIENT);
+        guessing::start(&soft.member(&cluster.member(number), ""))
+    });
+    for member in &members {
+        member.wait_for_gauge("bindproxy_cluster_peers", &[("state", "alive")], 1.0);
+    }
+    let front = &members[0].endpoint();
+    logged_in(front.connect(), dn);
+    assert_eq!(hosts[0].connect().bind(dn, RIGHT), INVALID_CREDENTIALS);
+    for host in hosts {
+        thread::scope(|scope| {
+            let local = [(); 3].map(|()| scope.spawn(|| (0..20).for_each(|_| drop(logged_in(front.connect(), dn)))));
+            while !local.iter().all(|it| it.is_finished()) {
+                assert_eq!(host.connect().bind(dn, RIGHT), INVALID_CREDENTIALS);
+            }
+        });
+    }
+}
+
+#[test]
 fn a_local_bind_that_waits_for_an_identical_remote_one_does_not_get_its_rejection() {
     let other_host = OtherHost::default();
     let own = Slapd::start(&Settings {

@@ -12,12 +12,13 @@ const MAX_NAMES: usize = 200_000;
 pub(super) struct RemoteLogins(Mutex<HashSet<NameKey>>);
 
 impl RemoteLogins {
-    pub(super) fn note(&self, name: NameKey) {
+    /// Returns true if the name is new.
+    pub(super) fn note(&self, name: NameKey) -> bool {
         let mut names = self.0.lock();
         if names.len() >= MAX_NAMES {
             names.clear();
         }
-        names.insert(name);
+        names.insert(name)
     }
 
     /// Returns true if the name has logged in since the last call. An administrator may have restricted it since then.

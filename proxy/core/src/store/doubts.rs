@@ -1,4 +1,4 @@
-//! Tracks the failures that are *in doubt*, because they may apply only to clients on other hosts.
+//! Tracks the passwords whose failures are *in doubt*, because they may apply only to clients on other hosts.
 //!
 //! The mark is an expired failure under a name hash that no name has. It is therefore gossiped, kept through a restart,
 //! and dropped like any failure, but answers no bind.
@@ -25,7 +25,6 @@ fn name_of_mark(name: NameKey) -> NameKey {
 }
 
 impl<W> BindCache<W> {
-    /// Marks the password's failures up to the attempt of `lease`.
     #[must_use = "effects must be published"]
     pub(crate) fn set_doubt(&self, lease: &Lease, doubt: Doubt, now: Tick) -> Vec<StoreEffect> {
         let mark = |(name, digest)| {
@@ -39,11 +38,10 @@ impl<W> BindCache<W> {
         lease.credential().hashes().filter_map(mark).collect()
     }
 
+    /// A login does not end the doubt, because a remote client's failure may be in flight, here or at another member.
     pub(crate) fn is_in_doubt(&self, credential: &Credential, now: Tick) -> bool {
-        credential.hashes().any(|(name, digest)| {
-            let Some(failure) = self.failure(&name, &digest, now) else { return false };
-            let mark = self.failure(&name_of_mark(name), &digest, now);
-            mark.is_some_and(|mark| mark.level == Doubt::Open as u8 && mark.stamp.at() >= failure.stamp.at())
-        })
+        let mut marks =
+            credential.hashes().filter_map(|(name, digest)| self.failure(&name_of_mark(name), &digest, now));
+        marks.any(|mark| mark.level == Doubt::Open as u8)
     }
 }

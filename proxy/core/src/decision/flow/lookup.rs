@@ -236,7 +236,11 @@ impl<D: Driver> FlowContext<'_, D> {
         if self.flow.protection.is_shadow {
             return self.admit();
         }
-        if let Some(step) = self.send_if_in_doubt() {
+        // Without a cached failure, a password that is in doubt takes the usual steps.
+        if self.driver.origin().is_some()
+            && self.cache.failure(&self.flow.credential.name, &self.flow.credential.digest, self.now).is_some()
+            && let Some(step) = self.send_if_in_doubt()
+        {
             return step;
         }
         if self.flow.protection.reads_accounts()

@@ -1,7 +1,7 @@
 //! Keeps a rejection from 127.0.0.2 from answering or throttling the local clients of a known-good password.
 //!
 //! A directory may let an account log in only from 127.0.0.1, and rejects a remote client's correct password like an
-//! incorrect one. Such a failure is cached as usual, but is in doubt until a local client has tried the password too.
+//! incorrect one. Such a failure is cached as usual, but is in doubt until the password fails for a local client too.
 
 use super::FlowContext;
 use super::judgment::Basis;
@@ -45,8 +45,12 @@ impl<D: Driver> FlowContext<'_, D> {
     pub(super) fn note_origin(&mut self, lease: &Lease, outcome: &Outcome, refused: Option<Refused<'_>>) {
         let (Some(origin), Outcome::Verdict { verdict, upstream: _ }) = (self.driver.origin(), outcome) else { return };
         let (credential, class) = (lease.credential(), self.cache.classify(verdict));
-        if origin == ClientOrigin::Remote && class == VerdictClass::Success {
-            self.accounts.remote_logins.note(credential.name);
+        if origin == ClientOrigin::Remote
+            && class == VerdictClass::Success
+            && self.accounts.remote_logins.note(credential.name)
+            && self.cache.is_in_doubt(credential, self.now)
+        {
+            self.out.effects.extend(self.cache.set_doubt(lease, Doubt::Resolved, self.now));
         }
         if !class.is_wrong() {
             return;
