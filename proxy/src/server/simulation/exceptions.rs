@@ -79,8 +79,8 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let is_faulty = |site: &Site| site.has(|it| !it.works()) || site.has_unlike_servers();
             let is_slow = it.site().rejection_seconds > REQUEST_TIMEOUT;
-            let is_empty = |site: &Site| site.has(|it| it.is_in_use() && it.data == Data::Empty);
-            let is_lost = it.is(NotServed) && it.got(Disconnected) && it.ever(0, is_empty);
+            let lacks_users = |site: &Site| site.has(|it| it.is_in_use() && it.data != Data::Complete);
+            let is_lost = it.is(NotServed) && it.got(Disconnected) && it.ever(0, lacks_users);
             (it.is(MoreFailures) || is_lost) && is_slow && it.has_standby() && it.ever(FAILOVER, is_faulty)
         },
     },
