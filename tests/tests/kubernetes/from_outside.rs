@@ -68,7 +68,7 @@ fn a_node_port_keeps_or_hides_the_client_address_by_its_traffic_policy() {
         assert_eq!(node_port(&proxies), None);
         assert_eq!(login(proxies.service(LDAP), &kept, "right"), Outcome::Code(0));
         proxies.ready();
-        assert_eq!((directory.slapd.failures(&kept), directory.slapd.failures(&hidden)), (0, 1));
+        assert_eq!([&kept, &hidden].map(|name| directory.slapd.refused_binds(name)), [1, 1]);
     });
 }
 
