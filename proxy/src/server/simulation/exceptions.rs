@@ -2,7 +2,7 @@
 
 use super::case::Case;
 use super::cast::Application::{NeverReconnects, Partner};
-use super::client::Response::{Disconnected, Error, Refused, TimedOut};
+use super::client::Response::{Error, Refused, TimedOut};
 use super::directory::BACKLOG;
 use super::oracle::Violation::{
     BindAtEmptyServer, ClientStayedTooLong, EmptyResultFromIncompleteServer, LoginFailedBesideHealthyServer,
@@ -79,9 +79,7 @@ pub const EXCEPTIONS: &[Exception] = &[
         applies: |it| {
             let is_faulty = |site: &Site| site.has(|it| !it.works()) || site.has_unlike_servers();
             let is_slow = it.site().rejection_seconds > REQUEST_TIMEOUT;
-            let lacks_users = |site: &Site| site.has(|it| it.is_in_use() && it.data != Data::Complete);
-            let is_lost = it.is(NotServed) && it.got(Disconnected) && it.ever(0, lacks_users);
-            (it.is(MoreFailures) || is_lost) && is_slow && it.has_standby() && it.ever(FAILOVER, is_faulty)
+            it.is(MoreFailures) && is_slow && it.has_standby() && it.ever(FAILOVER, is_faulty)
         },
     },
     Exception {
@@ -89,7 +87,7 @@ pub const EXCEPTIONS: &[Exception] = &[
         page: "design/binds.md#when-an-account-is-read",
         applies: |it| {
             let is_slow = it.site().has_soft_lockout && it.site().rejection_seconds > REQUEST_TIMEOUT;
-            let lacks_account = |site: &Site| site.has_service_account && !site.has(|it| it.data == Data::Complete);
+            let lacks_account = |site: &Site| site.has_service_account && !site.has(|it| it.data != Data::Empty);
             it.is(NotServed) && it.got(TimedOut) && is_slow && it.ever(FAILOVER, lacks_account)
         },
     },
