@@ -40,7 +40,7 @@ pub struct Cache {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous_key_file: Option<PathBuf>,
     /// The file in which the proxy saves its cache across restarts. Requires `keyFile`, which is also used to encrypt
-    /// the file. Each cluster member needs its own file. Only old passwords reach the disk. The other hashes are in a copy
+    /// the file. Each cluster member needs its own file. Only hashes of old passwords are saved. The others are in a copy
     /// in memory, which a reboot discards.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state_file: Option<PathBuf>,
