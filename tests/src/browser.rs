@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -11,6 +12,9 @@ use crate::scratch::Scratch;
 use crate::{packages, ports, scrape, wait};
 
 const PROGRAMS: [&str; 2] = ["/usr/bin/chromium", "/usr/bin/chromedriver"];
+
+/// Chromium uses so much CPU to start and to load its first page that six at once on two cores take over 20 seconds.
+const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Keys without a character, as WebDriver writes them.
 pub const TAB: char = '\u{E004}';
@@ -35,7 +39,7 @@ impl Browser {
             Command::new("/usr/bin/chromedriver").arg(format!("--port={}", driver.port())),
             &scratch.join("log"),
         );
-        process.wait_until("ready", wait::PATIENCE, || scrape::get(driver, "/status").is_some());
+        process.wait_until("ready", PATIENCE, || scrape::get(driver, "/status").is_some());
         let capabilities = json!({"capabilities": {"alwaysMatch": {
             "acceptInsecureCerts": true,
             "goog:chromeOptions": {
@@ -88,7 +92,7 @@ impl Browser {
 
     /// Waits until the page's title contains `part`.
     pub fn wait_for_title(&self, part: &str) {
-        wait::until_true(&format!("a page with {part:?} in its title"), wait::PATIENCE, || {
+        wait::until_true(&format!("a page with {part:?} in its title"), PATIENCE, || {
             send(self.driver, "GET", &format!("{}/title", self.session), &Value::Null)
                 .as_str()
                 .is_some_and(|title| title.contains(part))
@@ -98,7 +102,7 @@ impl Browser {
     /// Waits for `autofocus`, which takes effect only when the page is drawn, some time after it has loaded.
     pub fn wait_for_autofocus(&self) {
         let focused = json!({"using": "css selector", "value": "[autofocus]:focus"});
-        wait::until_true("the focus", wait::PATIENCE, || self.post("/elements", &focused) != json!([]));
+        wait::until_true("the focus", PATIENCE, || self.post("/elements", &focused) != json!([]));
     }
 
     /// The HTML of the page.
@@ -168,7 +172,7 @@ impl Browser {
 impl Drop for Browser {
     fn drop(&mut self) {
         // The browser is in a process group of its own, which ends with its session.
-        let _ = scrape::ask(self.driver, "DELETE", &self.session, &Value::Null);
+        let _ = scrape::ask_within(PATIENCE, self.driver, "DELETE", &self.session, &Value::Null);
     }
 }
 
@@ -193,7 +197,7 @@ fn arguments(profile: &Path) -> Vec<String> {
 }
 
 fn send(driver: SocketAddr, method: &str, path: &str, body: &Value) -> Value {
-    let (status, answer) = scrape::ask(driver, method, path, body).expect("ChromeDriver answers");
+    let (status, answer) = scrape::ask_within(PATIENCE, driver, method, path, body).expect("ChromeDriver answers");
     let answer: Value = serde_json::from_str(&answer).unwrap_or_else(|error| panic!("{error}: {answer}"));
     assert_eq!(status, 200, "{method} {path}: {}", answer["value"]["message"]);
     answer["value"].clone()

@@ -46,7 +46,6 @@ pub mod releases;
 pub mod remote;
 pub mod samba;
 pub mod saslauthd;
-pub mod simulation;
 pub mod slapd;
 mod slapd_tls;
 pub mod spray;

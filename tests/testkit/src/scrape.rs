@@ -48,8 +48,20 @@ pub fn post_as(address: SocketAddr, token: &str, path: &str, body: &Value) -> Op
 
 /// Sends a request with any method, and without a token.
 pub fn ask(address: SocketAddr, method: &str, path: &str, body: &Value) -> Option<(u16, String)> {
+    ask_within(PATIENCE, address, method, path, body)
+}
+
+/// Like [`ask`], for a server that may be silent for as long as `patience`.
+pub fn ask_within(
+    patience: Duration,
+    address: SocketAddr,
+    method: &str,
+    path: &str,
+    body: &Value,
+) -> Option<(u16, String)> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
-    exchange(
+    exchange_within(
+        patience,
         address,
         &format!(
             "{method} {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\
@@ -60,17 +72,22 @@ pub fn ask(address: SocketAddr, method: &str, path: &str, body: &Value) -> Optio
 }
 
 fn exchange(address: SocketAddr, request: &str) -> Option<(u16, String)> {
+    exchange_within(PATIENCE, address, request)
+}
+
+fn exchange_within(patience: Duration, address: SocketAddr, request: &str) -> Option<(u16, String)> {
     // The test runner shows this message only if the test fails.
-    let answer = answer_to(address, request).inspect_err(|error| println!("no HTTP answer from {address}: {error}"));
+    let answer =
+        answer_to(patience, address, request).inspect_err(|error| println!("no HTTP answer from {address}: {error}"));
     let answer = String::from_utf8_lossy(&answer.ok()?).into_owned();
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
     Some((status, body.to_owned()))
 }
 
-fn answer_to(address: SocketAddr, request: &str) -> io::Result<Vec<u8>> {
+fn answer_to(patience: Duration, address: SocketAddr, request: &str) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(patience))?;
     stream.write_all(request.as_bytes())?;
     let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
     // Stop reading once the body is complete, because some servers leave the connection open.

@@ -1,7 +1,7 @@
 //! Simulates cluster members that read account state from the directory.
 
-use bindproxy_tests::simulation::accounts::{Fault, run, run_with_old_passwords, run_without_limit};
-use bindproxy_tests::simulation::{Report, Violation};
+use bindproxy_simulation::accounts::{Fault, run, run_with_old_passwords, run_without_limit};
+use bindproxy_simulation::{Report, Violation};
 
 use super::{EVENTFUL_SEEDS, run_chosen_seeds_or, run_first_seeds};
 

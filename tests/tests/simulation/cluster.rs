@@ -1,7 +1,7 @@
 //! Simulates a cluster in an unreliable network.
 
-use bindproxy_tests::simulation::cluster::{Fault, run, run_with_state_files};
-use bindproxy_tests::simulation::{Report, Violation};
+use bindproxy_simulation::cluster::{Fault, run, run_with_state_files};
+use bindproxy_simulation::{Report, Violation};
 
 use super::{EVENTFUL_SEEDS, run_first_seeds};
 

@@ -15,7 +15,7 @@ mod single_pod;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use bindproxy_tests::simulation::{Report, Violation};
+use bindproxy_simulation::{Report, Violation};
 
 /// The minimum number of cores of a test machine.
 const THREADS: usize = 2;

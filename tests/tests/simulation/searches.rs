@@ -1,6 +1,6 @@
 //! Members that cache the answers to searches.
 
-use bindproxy_tests::simulation::searches::{Fault, run};
+use bindproxy_simulation::searches::{Fault, run};
 
 use super::run_first_seeds;
 

@@ -1,7 +1,7 @@
 //! One pod without a cluster.
 
-use bindproxy_tests::simulation::Report;
-use bindproxy_tests::simulation::cluster::{Fault, run_single_pod as run};
+use bindproxy_simulation::Report;
+use bindproxy_simulation::cluster::{Fault, run_single_pod as run};
 
 use super::{EVENTFUL_SEEDS, run_chosen_seeds_or};
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bindproxy_core::time::Tick;
-use bindproxy_tests::simulation::guessing::{Proof, Tally, Terms, Twin};
+use bindproxy_simulation::guessing::{Proof, Tally, Terms, Twin};
 
 use super::history::{Event, History, Login, ROUNDING, SEEN};
 use super::user::assumed_policy;

@@ -3,6 +3,8 @@
 //! [`cluster`] simulates the negative cache of one pod or of several members, [`accounts`] account state and the soft
 //! lockout, and [`searches`] the search cache.
 
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a simulation fails its test by panicking with a message")]
+
 pub mod accounts;
 pub mod cluster;
 mod directory;

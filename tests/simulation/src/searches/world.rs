@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::Fault;
 use super::member::{Member, Versions};
-use crate::simulation::Report;
+use crate::Report;
 
 type Action = Box<dyn FnOnce(&mut World)>;
 

@@ -15,14 +15,14 @@ use bindproxy::metrics::Metrics;
 use bindproxy::search_cache::{Coalescing, Lookup, Surroundings as _, Wanted, Write};
 use bindproxy_core::search_cache::rule::Identity;
 use bindproxy_core::search_cache::update::Answer;
+use bindproxy_testkit::ber;
+use bindproxy_testkit::request::{self, Scope};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
 use self::member::{AREAS, Member, TTL_MS};
 use self::world::World;
 use super::{Report, Violation};
-use crate::ber;
-use crate::request::{self, Scope};
 
 const IDENTITIES: [Identity<'static>; 2] = [Identity::Anonymous, Identity::Bound(b"cn=mail")];
 const CLOCKS_APART_MS: u64 = 10;
