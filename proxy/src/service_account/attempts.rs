@@ -122,6 +122,14 @@ impl Attempts {
         self.last.values().any(|(answer, _)| matches!(answer, Answer::MayHaveCounted(..)))
     }
 
+    /// Returns the server's last answer if it was that the account does not exist.
+    pub(super) fn missing_account_at(&self, server: &ServerKey) -> Option<Refusal> {
+        match self.last.get(server)? {
+            (Answer::Uncounted(refusal), _) => Some(*refusal).filter(|it| it.is_of_missing_account()),
+            (Answer::Accepted | Answer::MayHaveCounted(..) | Answer::Ended(_), _) => None,
+        }
+    }
+
     pub(super) fn note_policy_control(&mut self, server: &ServerKey) {
         if self.sends_policy_control.len() < MAX_ADDRESSES {
             self.sends_policy_control.insert(server.address.clone());

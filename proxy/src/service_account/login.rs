@@ -28,6 +28,8 @@ const LOGIN_MESSAGE_ID: u32 = MESSAGE_ID + 1;
 /// Time limit for diagnosing a rejection. It is separate from the read's time limit, because the result is still needed
 /// after the read.
 const REFUSAL_DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long an account read waits for a login at a server that lacked the service account at the last login.
+const MISSING_ACCOUNT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What the login of the service account shows about a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +122,24 @@ impl ServiceAccount {
         }
         let root = self.search(connection, Search::of_entry("", policy_discovery::ROOT), self.deadline(limit)).await;
         root.is_ok_and(|root| root.entries.first().and_then(policy_discovery::kind).is_some())
+    }
+
+    /// Logs in for an account read. A half-filled server that delays its rejections would otherwise keep its users
+    /// waiting for one rejection of the service account after the other.
+    pub(super) async fn log_in_for_read(
+        &self,
+        connection: &mut UpstreamConnection,
+        deadline: ProcessTick,
+    ) -> Result<(), ReadError> {
+        let login = self.login.as_ref().filter(|login| !connection.is_service_account(login.id));
+        let Some(refusal) = login.and_then(|it| it.attempts.lock().missing_account_at(&ServerKey::of(connection)))
+        else {
+            return self.log_in(connection, deadline).await;
+        };
+        match self.log_in(connection, deadline.min(self.deadline(MISSING_ACCOUNT_TIMEOUT))).await {
+            Err(ReadError::Busy) => Err(ReadError::CredentialsRefused(refusal)),
+            logged_in => logged_in,
+        }
     }
 
     pub(super) async fn log_in(

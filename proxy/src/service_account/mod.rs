@@ -291,7 +291,7 @@ impl ServiceAccount {
         budget: TimeBudget,
     ) -> Result<Arc<Directory>, ReadError> {
         // Log in first, so that a rejected service account is reported as such.
-        self.log_in(connection, budget.deadline).await?;
+        self.log_in_for_read(connection, budget.deadline).await?;
         match self.directory(&connection.target.name) {
             Some(directory) => Ok(directory),
             None => self.survey_once(connection, budget).await,

@@ -117,8 +117,9 @@ impl AddressHealth {
             }
             Observation::Failed { failure, source, policy, now } => {
                 self.outage = Some(Outage::after(self.outage, failure, source, policy, now));
-                if source != Observer::Client && failure == ReachFailure::Timeout {
-                    self.timed_out_checks = self.timed_out_checks.wrapping_add(1);
+                if source != Observer::Client {
+                    let has_timed_out = failure == ReachFailure::Timeout;
+                    self.timed_out_checks = self.timed_out_checks.wrapping_add(u32::from(has_timed_out));
                     self.note_missed_check();
                 }
             }

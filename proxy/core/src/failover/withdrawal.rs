@@ -49,7 +49,8 @@ impl Withdrawal {
         if confirms_earlier {
             self.earlier = ProvisionalFailures::default();
         }
-        // A replica that is busy with its initial replication may answer no check until it is complete.
+        // A replica that is busy with its initial replication may answer no check until it is complete, and one that
+        // was emptied by mistake may be stopped before the next check.
         if std::mem::take(&mut self.has_missed_check)
             && let first = self.since_last_check.take_first_failures()
             && !first.is_empty()

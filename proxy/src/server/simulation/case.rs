@@ -165,6 +165,19 @@ impl Case<'_> {
         }
     }
 
+    /// Returns true if the client was disconnected while a server was delaying the rejection of its correct password,
+    /// and `holds` was true for that server and its site.
+    pub fn has_left_wrong_answer(&self, holds: impl Fn(&Site, usize) -> bool) -> bool {
+        let Some(Attempt { task: Task::LogIn { name, .. }, due, ended, .. }) = self.difference.attempt else {
+            return false;
+        };
+        let delay = seconds(self.site().rejection_seconds);
+        let is_awaited = |at: Duration| at >= *due && (at..at + delay).contains(ended);
+        let mut rejections = self.proxied.false_rejections.get(name).into_iter().flatten();
+        self.got(Response::Disconnected)
+            && rejections.any(|(at, server)| is_awaited(*at) && holds(self.timeline.at(*at), *server))
+    }
+
     /// Returns true if `holds` was true for the server of the wrong answer and its site, in the seconds `before` it.
     pub fn at_wrong_answer(&self, before: u64, holds: impl Fn(&Site, usize) -> bool) -> bool {
         self.wrong_answer().is_some_and(|WrongAnswer { at, server, .. }| {

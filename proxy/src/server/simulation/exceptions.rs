@@ -205,7 +205,9 @@ pub const EXCEPTIONS: &[Exception] = &[
                 (0..site.servers.len()).filter(is_active).any(|server| is_used(site, server))
             };
             let is_violation = matches!(it.difference.harm, Violates(_)) && is_about_entries(it);
-            it.at_wrong_answer(DETECTION, is_used) || (is_violation && it.ever(DETECTION, has_one))
+            it.at_wrong_answer(DETECTION, is_used)
+                || it.has_left_wrong_answer(is_used)
+                || (is_violation && it.ever(DETECTION, has_one))
         },
     },
     Exception {

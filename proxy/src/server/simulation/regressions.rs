@@ -605,3 +605,41 @@ fn failover_guarantees_hold_in_rare_situations() {
         },
     ]);
 }
+
+#[test]
+fn a_failure_is_withdrawn_if_its_empty_server_stops_before_the_next_check() {
+    play([Story {
+        traffic: Quiet,
+        applications: vec![TwoAddresses, Sssd, ListingJob],
+        ..Story::of(
+            Site {
+                has_priorities: false,
+                reads_accounts: true,
+                has_service_account: true,
+                latency_milliseconds: 90,
+                cache_ttl_seconds: None,
+                ..Site::of(&[Own, Own])
+            },
+            &[(Holds(1, Empty), 1), (Becomes(1, Refusing), 4), (Holds(1, Complete), 9), (Becomes(1, Up), 77)],
+        )
+    }]);
+}
+
+#[test]
+fn an_empty_server_that_hides_its_entries_costs_only_the_logins_that_it_gets() {
+    play([Story {
+        traffic: Quiet,
+        applications: vec![TwoAddresses, ListingJob],
+        has_new_phones: true,
+        ..Story::of(
+            Site {
+                members: 2,
+                rejection_seconds: 12,
+                cache_ttl_seconds: None,
+                ..Site::of(&[Discovered, Discovered, Own])
+            }
+            .after(CloseToAnonymous(0)),
+            &[(Holds(0, Empty), 56), (Holds(0, Partial), 115)],
+        )
+    }]);
+}

@@ -8,7 +8,8 @@ use tokio::time::{Instant, timeout};
 use super::client::Response::{self, Disconnected, Success};
 use super::run::{Run, pass, simulate};
 use super::site::Condition::{Silent, Up};
-use super::site::Event::Becomes;
+use super::site::Data::Partial;
+use super::site::Event::{Becomes, Holds};
 use super::site::Naming::Own;
 use super::site::{CORRECT, FIRST_USER, OLD, SERVICE_ACCOUNT, Site};
 use crate::codec::code::INVALID_CREDENTIALS;
@@ -281,6 +282,21 @@ fn identical_binds_do_not_lock_an_account_whose_known_good_password_is_now_rejec
             let logins = join_all((0..8).map(|number| bind_until_answered(run, number % 2, CORRECT)));
             assert_eq!(logins.await, [REJECTED; 8], "{site:?}");
             assert_eq!(binds(run), [0; 3], "one login and two failures: {site:?}");
+        });
+    }
+}
+
+#[test]
+fn a_first_login_does_not_wait_for_repeated_slow_rejections_of_a_missing_service_account() {
+    let site = Site { has_soft_lockout: true, rejection_seconds: 12, ..Site::of(&[Own]).with_service_account() };
+    // The logins of the service account are 17 seconds apart.
+    for seconds in 30..50 {
+        simulate(site.clone(), async |run| {
+            pass(20).await;
+            run.apply(Holds(0, Partial));
+            pass(seconds).await;
+            let login = timeout(Duration::from_secs(3), bind_until_answered(run, 0, CORRECT));
+            assert_eq!(login.await, Ok(Success(0)), "after {seconds} s");
         });
     }
 }

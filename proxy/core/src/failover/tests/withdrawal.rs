@@ -50,9 +50,19 @@ fn a_missed_check_withdraws_only_first_failures_and_leaves_the_server_suspect() 
 }
 
 #[test]
-fn a_restart_or_one_failing_suffix_withdraws_no_failure() {
+fn a_restart_withdraws_only_the_first_failures_since_the_last_check() {
+    let view = anonymous(&[Entry]);
+    assert_eq!([0, 1, 2].map(|level| after(&view, level, |site| site.stop(0))), [None, Some(false), None]);
+    let check_and_stop = |site: &mut Site| {
+        site.check(std::slice::from_ref(&view));
+        site.stop(0);
+    };
+    assert_eq!(after(&view, 1, check_and_stop), None);
+}
+
+#[test]
+fn one_failing_suffix_withdraws_no_failure() {
     let view = anonymous(&[Missing, Missing]);
-    assert_eq!(after(&view, 1, |site| site.stop(0)), None);
     assert_eq!(after(&view, 1, |site| site.check(&[anonymous(&[Missing, Fails(52)])])), None);
 }
 
