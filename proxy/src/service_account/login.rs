@@ -93,6 +93,8 @@ impl ServiceAccount {
                 };
                 CheckLogin::NoAccount { is_certain }
             }
+            // If this counted as an incorrect password, an empty server that hides its entries would look healthy.
+            Err(ReadError::CredentialsRefused(_)) if Arc::strong_count(&login.diagnoses) > 1 => CheckLogin::Unknown,
             Err(ReadError::CredentialsRefused(_))
                 if hides_missing && login.attempts.lock().may_lack_account(&ServerKey::of(connection)) =>
             {
@@ -370,6 +372,7 @@ impl ServiceAccount {
             }
             _ => {}
         }
+        let diagnosis = Arc::clone(&login.diagnoses);
         // Record the rejection before anything is awaited, so that no other session tries the password meanwhile.
         let earlier = self.refused(login, &server, refusal, refusal.may_count().then_some(group));
         if earlier.is_none() {
@@ -402,6 +405,7 @@ impl ServiceAccount {
             self.refused(login, &server, if is_refilled { refusal } else { refusal.of_missing_account() }, None);
             return Err(ReadError::CredentialsRefused(refusal.of_missing_account()));
         }
+        drop(diagnosis);
         let report = match lease.report.take() {
             Some(report) => Some(report),
             None => self.ask_members(login, &server, group, report_by).await.ok().flatten(),

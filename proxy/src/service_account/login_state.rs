@@ -1,5 +1,6 @@
 //! What is known about one password of the service account.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bindproxy_core::account::{Directory, TIMESTAMP_ROUNDING};
@@ -21,6 +22,8 @@ pub(super) struct ServiceAccountLogin {
     pub(super) attempts: Mutex<Attempts>,
     /// The server of each login that is still awaited after its account read has given up.
     pub(super) unanswered: Mutex<Vec<ServerKey>>,
+    /// Has one more reference for each rejection that may still turn out to mean a missing account.
+    pub(super) diagnoses: Arc<()>,
     /// True once a reload has replaced this state, which was not working.
     pub(super) is_retired: AtomicBool,
     /// This login state has its own clock, because it outlives the `ServiceAccount` that created it.
@@ -37,6 +40,7 @@ impl ServiceAccountLogin {
             account,
             attempts: Mutex::new(Attempts::new(moved_to)),
             unanswered: Mutex::default(),
+            diagnoses: Arc::default(),
             is_retired: AtomicBool::new(false),
             clock: Clock::start(),
             leases: [LocalLease::new(), LocalLease::new()],

@@ -8,7 +8,7 @@ use super::checks::Checks;
 use super::failed_logins::{FailedLogins, LoginHash};
 use super::plans::AddressPlan;
 use super::reach::{Observer, Outage, ReachFailure};
-use super::view::View;
+use super::view::{ServiceAccountView, View};
 use super::withdrawal::{DueFailures, Withdrawal};
 use crate::store::{ProvisionalFailure, ProvisionalFailures};
 use crate::time::ProcessTick;
@@ -165,7 +165,12 @@ impl AddressHealth {
         if self.checks.as_ref().is_some_and(Checks::has_stalled) && !view.has_unanswered_base() {
             self.failed_logins.answered();
         }
-        let is_answered = !view.has_unanswered_base() || view.bases().iter().any(|(_, it)| !it.is_fault());
+        // Only the service account can tell whether a server that hides its entries still has them.
+        let lacks_login = view.service_account == ServiceAccountView::Unanswered
+            && !view.shows_base()
+            && before.as_ref().is_some_and(|it| it.as_service_account().is_some());
+        let has_answer = !view.has_unanswered_base() || view.bases().iter().any(|(_, it)| !it.is_fault());
+        let is_answered = has_answer && !lacks_login;
         self.timed_out_checks = self.timed_out_checks.wrapping_add(u32::from(view.has_timeout()));
         if !is_answered {
             self.note_missed_check();
@@ -181,7 +186,7 @@ impl AddressHealth {
         // those failures stay cached.
         let has_lost = before.is_some_and(|before| before.has_more_than(view));
         if is_answered {
-            self.withdrawal.checked(has_lost || !view.may_be_incomplete());
+            self.withdrawal.checked(has_lost || !view.may_be_incomplete(), began);
         }
         self.checks = Some(checks);
     }

@@ -29,13 +29,27 @@ pub(super) struct Withdrawal {
     has_missed_check: bool,
     /// The server may have lacked entries until this time. It may still be delaying the rejections of earlier binds.
     doubtful_until: ProcessTick,
+    /// The same, if it is only known that checks were missed until this time.
+    unchecked_until: ProcessTick,
 }
 
 impl Withdrawal {
     pub(super) fn add(&mut self, failure: ProvisionalFailure, sent_at: ProcessTick) {
-        match sent_at < self.doubtful_until {
-            true => self.due.get_or_insert_default().failures.add(failure),
-            false => self.since_last_check.add(failure),
+        if sent_at < self.doubtful_until {
+            self.due.get_or_insert_default().failures.add(failure);
+        } else if sent_at < self.unchecked_until
+            && let first = ProvisionalFailures::from(failure.clone()).take_first_failures()
+            && !first.is_empty()
+        {
+            self.withdraw(first);
+        } else {
+            self.since_last_check.add(failure);
+        }
+    }
+
+    fn withdraw(&mut self, failures: ProvisionalFailures) {
+        if !failures.is_empty() {
+            self.due.get_or_insert_default().failures.append(failures);
         }
     }
 
@@ -45,17 +59,16 @@ impl Withdrawal {
 
     /// Notes an answered check. `confirms_earlier` is true if the server had its accounts at the check before, so that
     /// the failures up to then were real.
-    pub(super) fn checked(&mut self, confirms_earlier: bool) {
+    pub(super) fn checked(&mut self, confirms_earlier: bool, began: ProcessTick) {
         if confirms_earlier {
             self.earlier = ProvisionalFailures::default();
         }
         // A replica that is busy with its initial replication may answer no check until it is complete, and one that
         // was emptied by mistake may be stopped before the next check.
-        if std::mem::take(&mut self.has_missed_check)
-            && let first = self.since_last_check.take_first_failures()
-            && !first.is_empty()
-        {
-            self.due.get_or_insert_default().failures.append(first);
+        if std::mem::take(&mut self.has_missed_check) {
+            self.unchecked_until = began;
+            let first = self.since_last_check.take_first_failures();
+            self.withdraw(first);
         }
         self.earlier.append(std::mem::take(&mut self.since_last_check));
     }

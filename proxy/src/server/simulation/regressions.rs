@@ -643,3 +643,52 @@ fn an_empty_server_that_hides_its_entries_costs_only_the_logins_that_it_gets() {
         )
     }]);
 }
+
+#[test]
+fn a_half_filled_server_gets_no_client_while_its_slow_rejection_of_the_service_account_is_diagnosed() {
+    play([Story {
+        traffic: SearchesFirst,
+        applications: vec![ListingJob, Phone],
+        offset_milliseconds: 2477,
+        ..Story::of(
+            Site {
+                has_priorities: false,
+                reads_accounts: true,
+                has_service_account: true,
+                latency_milliseconds: 90,
+                rejection_seconds: 12,
+                cache_ttl_seconds: None,
+                ..Site::of(&[Own, Own])
+            },
+            &[
+                (CloseToAnonymous(1), 21),
+                (Holds(1, Empty), 9),
+                (Remove(0), 22),
+                (Copies(1, 4), 4),
+                (Add(0), 9),
+                (CloseToAnonymous(0), 43),
+            ],
+        )
+    }]);
+}
+
+#[test]
+fn a_failure_is_withdrawn_if_a_server_that_hides_its_entries_fills_before_it_has_rejected_the_service_account() {
+    play([Story {
+        traffic: Quiet,
+        applications: vec![ListingJob],
+        ..Story::of(
+            Site {
+                reads_accounts: true,
+                has_service_account: true,
+                shows_users: true,
+                members: 3,
+                rejection_seconds: 12,
+                cache_ttl_seconds: None,
+                ..Site::of(&[Discovered, Discovered, Discovered])
+            }
+            .after(CloseToAnonymous(0)),
+            &[(Holds(0, Empty), 23), (Holds(0, Complete), 64)],
+        )
+    }]);
+}

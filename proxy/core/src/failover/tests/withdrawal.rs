@@ -61,6 +61,19 @@ fn a_restart_withdraws_only_the_first_failures_since_the_last_check() {
 }
 
 #[test]
+fn a_slow_rejection_is_withdrawn_if_its_bind_was_sent_before_the_end_of_the_missed_checks() {
+    let mut site = Site::showing(&[anonymous(&[Entry])]);
+    let while_unchecked = site.now;
+    site.fail(0, ReachFailure::Timeout, Observer::Check, 1);
+    site.check(&[anonymous(&[Entry])]);
+    let withdrawn = [(site.now, 1), (while_unchecked, 2), (while_unchecked, 1)].map(|(sent_at, level)| {
+        reject(&mut site, level, sent_at);
+        sweep(&mut site)
+    });
+    assert_eq!(withdrawn, [None, None, Some(false)]);
+}
+
+#[test]
 fn one_failing_suffix_withdraws_no_failure() {
     let view = anonymous(&[Missing, Missing]);
     assert_eq!(after(&view, 1, |site| site.check(&[anonymous(&[Missing, Fails(52)])])), None);
