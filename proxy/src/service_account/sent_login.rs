@@ -22,6 +22,9 @@ use crate::directory_server::connection::{ExchangeError, PendingBind, UpstreamCo
 pub(super) const REVIEW_INTERVAL: Duration = Duration::from_millis(50);
 /// A login is given up after this many request timeouts. It may have been lost, and it delays all others at its server.
 const MAX_TIMEOUTS: u32 = 3;
+/// How much longer a login keeps the lease at a server that lacked the account at the last login. Such a login is
+/// repeated every few seconds, and would otherwise keep the health checks of the other servers from logging in.
+const MISSING_ACCOUNT_LEASE: Duration = Duration::from_secs(2);
 
 /// The right to try the password, in this process and in the cluster.
 #[derive(Default)]
@@ -57,6 +60,8 @@ impl SentLogin {
 
     async fn finish(mut self, service_account: Arc<ServiceAccount>, mut connection: UpstreamConnection) {
         let (server, began) = (ServerKey::of(&connection), service_account.clock.now());
+        let lacked_account = self.login.attempts.lock().missing_account_at(&server).is_some();
+        let lease_time = if lacked_account { MISSING_ACCOUNT_LEASE } else { service_account.request_timeout };
         let answer = loop {
             if let Ok(answer) = tokio::time::timeout(REVIEW_INTERVAL, self.answer(&mut connection)).await {
                 break answer.ok();
@@ -70,7 +75,7 @@ impl SentLogin {
                 break None;
             }
             // One server whose binds hang must not keep the service account from the others of its group.
-            if waited >= service_account.request_timeout {
+            if waited >= lease_time {
                 self.lease = Lease::default();
             }
         };

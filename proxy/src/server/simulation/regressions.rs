@@ -692,3 +692,55 @@ fn a_failure_is_withdrawn_if_a_server_that_hides_its_entries_fills_before_it_has
         )
     }]);
 }
+
+#[test]
+fn slow_rejections_at_a_server_without_the_service_account_do_not_hold_up_the_checks_of_the_others() {
+    play([
+        Story {
+            traffic: SearchesFirst,
+            applications: vec![Dovecot, Sssd, ListingJob],
+            offset_milliseconds: 3851,
+            ..Story::of(
+                Site {
+                    has_second_suffix: true,
+                    reads_accounts: true,
+                    has_service_account: true,
+                    shows_users: true,
+                    rejection_seconds: 12,
+                    cache_ttl_seconds: None,
+                    ..Site::of(&[SharedName, SharedName, Own])
+                }
+                .after(LacksContextCsn(2)),
+                &[
+                    (CloseToAnonymous(1), 43),
+                    (Holds(0, Empty), 43),
+                    (Becomes(1, Refusing), 9),
+                    (Holds(1, Empty), 21),
+                    (Becomes(1, Up), 52),
+                ],
+            )
+        },
+        Story {
+            traffic: Quiet,
+            applications: vec![TwoAddresses, ListingJob],
+            offset_milliseconds: 2477,
+            ..Story::of(
+                Site {
+                    reads_accounts: true,
+                    has_service_account: true,
+                    rejection_seconds: 12,
+                    cache_ttl_seconds: None,
+                    ..Site::of(&[Own, Own])
+                },
+                &[
+                    (CloseToAnonymous(1), 21),
+                    (Holds(1, Empty), 9),
+                    (Remove(0), 22),
+                    (Copies(1, 4), 4),
+                    (Add(0), 9),
+                    (CloseToAnonymous(0), 43),
+                ],
+            )
+        },
+    ]);
+}
