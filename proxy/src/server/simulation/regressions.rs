@@ -744,3 +744,28 @@ fn slow_rejections_at_a_server_without_the_service_account_do_not_hold_up_the_ch
         },
     ]);
 }
+
+#[test]
+fn the_service_account_still_checks_a_server_at_which_the_trial_bind_times_out() {
+    play([Story {
+        traffic: Quiet,
+        applications: vec![TwoAddresses, ListingJob, Phone],
+        offset_milliseconds: 1878,
+        ..Story::of(
+            Site {
+                has_priorities: false,
+                has_affinity: true,
+                has_second_suffix: true,
+                reads_accounts: true,
+                has_service_account: true,
+                shows_users: true,
+                rejection_seconds: 12,
+                cache_ttl_seconds: None,
+                ..Site::of(&[Discovered, Discovered, Own])
+            }
+            .after(LacksContextCsn(0))
+            .after(CloseToAnonymous(2)),
+            &[(Rename, 0), (Holds(1, Partial), 0), (Holds(2, Empty), 25), (Copies(2, 4), 22)],
+        )
+    }]);
+}

@@ -30,8 +30,13 @@ pub(super) struct Inspection<'a> {
 impl Inspection<'_> {
     /// Reads the server's base entries, starting on the new `connection`, and returns what the health check has seen.
     /// `kept` is a connection from the previous check, so that the service account need not log in every time;
-    /// afterwards it holds the connection to keep.
-    pub(super) async fn view(&self, connection: UpstreamConnection, kept: &mut Option<UpstreamConnection>) -> View {
+    /// afterwards it holds the connection to keep. `reconnect` is awaited only if the trial bind has used up `connection`.
+    pub(super) async fn view(
+        &self,
+        connection: UpstreamConnection,
+        kept: &mut Option<UpstreamConnection>,
+        reconnect: impl Future<Output = Option<UpstreamConnection>>,
+    ) -> View {
         let (mut connection, bases) = (connection, self.bases());
         let is_unsynchronized = self.root.is_some_and(|root| root.has_value("isSynchronized", "FALSE"));
         let has_configured_bases =
@@ -47,6 +52,13 @@ impl Inspection<'_> {
         }
         let mut fresh = Some(connection);
         if let Some(service_account) = self.service_account.filter(|_| has_bases) {
+            // A server that delays its rejections lets every trial bind time out. The service account would never get
+            // to see whether that server has its entries.
+            let has_timed_out = view.bind_answer == Some(BindAnswer::none_within(self.limit));
+            if has_timed_out && kept.is_none() && service_account.id().is_some() {
+                drop(fresh);
+                fresh = reconnect.await;
+            }
             self.view_as(service_account, &mut view, &mut fresh, kept).await;
         } else {
             kept.take_if(|it| !it.address.distance.is_far());

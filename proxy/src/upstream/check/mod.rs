@@ -140,7 +140,7 @@ pub async fn inspect(
     // switch to.
     let inspection = bases::Inspection { root: root.as_ref(), service_account, trial: None, expects_csn: false, limit };
     let mut logged_in = None;
-    let view = inspection.view(connection, &mut logged_in).await;
+    let view = inspection.view(connection, &mut logged_in, std::future::ready(None)).await;
     if let Some(connection) = &mut logged_in {
         send_unbind(connection).await;
     }

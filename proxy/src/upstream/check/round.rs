@@ -185,7 +185,8 @@ impl Round {
             expects_csn: all.iter().any(|it| it.plan().shows_replication),
             limit: self.limit(),
         };
-        let view = inspection.view(connection, &mut kept).await;
+        let reconnect = Box::pin(async { Some(self.read_root(target, &address, pace).await.ok()?.0) });
+        let view = inspection.view(connection, &mut kept, reconnect).await;
         self.kept.lock().extend(kept);
         target.observe(&address, Observation::Checked { view, began, policy: &self.policy });
         Some(Ok(()))
