@@ -81,6 +81,14 @@ impl ServiceAccount {
             let lease = &login.leases[self.group_of(&connection.target.name) as usize];
             lease.note_check(has_missed_lease, login.clock.now());
         }
+        // A slow rejection arrives after its check has ended, and no later check may get a turn while it is recent.
+        let earlier = login.attempts.lock().missing_account_at(&ServerKey::of(connection));
+        let logged_in = match (logged_in, earlier) {
+            (Err(ReadError::Busy | ReadError::Exchange(ExchangeError::Timeout(_))), Some(refusal)) => {
+                Err(ReadError::CredentialsRefused(refusal))
+            }
+            (logged_in, _) => logged_in,
+        };
         match logged_in {
             Ok(()) => CheckLogin::Accepted,
             Err(ReadError::CredentialsRefused(refusal)) if refusal.is_of_missing_account() => {

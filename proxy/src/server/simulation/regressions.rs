@@ -746,7 +746,7 @@ fn slow_rejections_at_a_server_without_the_service_account_do_not_hold_up_the_ch
 }
 
 #[test]
-fn the_service_account_still_checks_a_server_at_which_the_trial_bind_times_out() {
+fn the_checks_notice_that_two_servers_with_slow_rejections_have_lost_the_service_account() {
     play([Story {
         traffic: Quiet,
         applications: vec![TwoAddresses, ListingJob, Phone],
