@@ -90,6 +90,14 @@ pub fn did_you_mean(similar: &[Person]) -> Option<String> {
     (!people.is_empty()).then(|| format!("Did you mean {}?", people.join(" or ")))
 }
 
+/// Shortens `2026-12-22T14:31:00Z` to `2026-12-22 14:31 UTC`.
+pub fn minute_of(time: &str) -> String {
+    match (time.get(..10), time.get(11..16)) {
+        (Some(day), Some(minute)) => format!("{day} {minute} UTC"),
+        _ => time.to_owned(),
+    }
+}
+
 /// Formats seconds since 1970 as a date and time in UTC (RFC 3339 section 5.6).
 pub fn rfc3339(unix_seconds: i64) -> String {
     let date = OffsetDateTime::from_unix_timestamp(unix_seconds).ok().and_then(|date| date.format(&Rfc3339).ok());

@@ -7,8 +7,9 @@ use arc_swap::ArcSwap;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use bindproxy_help_desk::api::{StatusReport, UpstreamReport};
+use bindproxy_help_desk::api::{MissingMember, MissingReason, StatusReport, UpstreamReport};
 use bindproxy_help_desk::words::NOT_RESPONDING;
+use bindproxy_status::MemberState;
 use maud::{Html, html};
 
 use super::Connect;
@@ -49,10 +50,11 @@ impl Page {
         visitor: Option<&Visitor>,
         contents: &Html,
     ) -> Response {
-        let report = self.api.status();
+        let (report, shared) = (self.api.status(), &self.entrance.shared);
         let frame = Frame {
             cluster: report.cluster.map(|cluster| cluster.name),
             logins: self.logins(&report.upstreams),
+            bypass: Some(shared.bypass.remaining(shared.clock.now())).filter(|remaining| !remaining.is_zero()),
             now: i64::try_from(self.now().as_secs()).unwrap_or(i64::MAX),
         };
         (status, frame.around(title, visitor, contents)).into_response()
@@ -60,14 +62,14 @@ impl Page {
 
     fn logins(&self, upstreams: &[UpstreamReport]) -> Logins {
         let settings = self.settings.load();
-        let responding = || settings.targets.iter().filter(|target| !self.is_silent(&target.name));
+        let responding = || settings.targets.iter().filter(|target| !self.is_unresponsive(&target.name));
         let serves = responding().any(|target| target.plan().is_healthy() && !target.plan().has_failed);
         if upstreams.is_empty() {
             return Logins::Work;
         }
         let mut in_use = settings.targets.iter().filter(|target| settings.targets.takes_new_clients(target));
-        let has_silent = in_use.any(|target| self.is_silent(&target.name));
-        if serves && !has_silent {
+        let has_unresponsive = in_use.any(|target| self.is_unresponsive(&target.name));
+        if serves && !has_unresponsive {
             Logins::Work
         } else if upstreams.iter().any(|upstream| upstream.up) && responding().any(|target| target.plan().is_up) {
             Logins::MayFail
@@ -76,22 +78,34 @@ impl Page {
         }
     }
 
-    fn is_silent(&self, server: &str) -> bool {
+    fn is_unresponsive(&self, server: &str) -> bool {
         let shared = &self.entrance.shared;
-        shared.probes.is_silent(server, shared.clock.now())
+        shared.probes.is_unresponsive(server, shared.clock.now())
     }
 
-    /// Returns the status, including servers that are unresponsive although the health checks have not noticed it yet.
+    /// Returns the status, including servers that are unresponsive although the health checks have not noticed it yet,
+    /// and members that have only just stopped.
     pub(super) fn status(&self) -> StatusReport {
         let mut status = self.api.status();
-        for upstream in status.upstreams.iter_mut().filter(|upstream| self.is_silent(&upstream.name)) {
+        for upstream in status.upstreams.iter_mut().filter(|upstream| self.is_unresponsive(&upstream.name)) {
             upstream.last_error.get_or_insert_with(|| NOT_RESPONDING.to_owned());
+        }
+        if let Some(cluster) = &mut status.cluster {
+            let mut absent = self.entrance.shared.overview.absent(cluster);
+            absent.retain(|name| cluster.members.iter().any(|it| it.name == *name && it.state == MemberState::Left));
+            let stopped = |name| MissingMember { name, address: None, reason: MissingReason::Unreachable };
+            cluster.missing.extend(absent.into_iter().map(stopped));
         }
         status
     }
 
     pub(super) fn found(&self, title: &str, visitor: &Visitor, contents: &Html) -> Response {
         self.shown(StatusCode::OK, title, Some(visitor), &html! { (forms::search(None)) (contents) })
+    }
+
+    /// Like [`Self::found`], for a list that has no main heading of its own.
+    pub(super) fn listed(&self, title: &str, visitor: &Visitor, list: &Html) -> Response {
+        self.found(title, visitor, &html! { (forms::unseen_heading(title)) (list) })
     }
 
     pub(super) fn log(&self, name: &str, write: impl FnOnce(LoggedName<'_>)) {

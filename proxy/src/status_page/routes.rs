@@ -149,7 +149,7 @@ async fn overview(
 async fn people(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
     const TITLE: &str = "Which accounts receive old passwords or guesses?";
     let offenders = take_devices(&mut page.api.report(DEFAULT_REPORT_DAYS).await);
-    page.found(TITLE, &visitor, &devices::people(&offenders, TITLE, None, page.now()))
+    page.listed(TITLE, &visitor, &devices::people(&offenders, TITLE, None, page.now()))
 }
 
 /// Returns the report's devices that send incorrect passwords, with the time at which counting began.
@@ -162,7 +162,7 @@ fn take_devices(report: &mut Report) -> Offenders {
 async fn locked_out(State(page): ThisPage, Extension(visitor): Extension<Visitor>) -> Response {
     const TITLE: &str = "Who is locked out now?";
     let locked = page.api.locked().await;
-    page.found(TITLE, &visitor, &locked::table(&locked, TITLE))
+    page.listed(TITLE, &visitor, &locked::table(&locked, TITLE))
 }
 
 #[derive(Deserialize)]

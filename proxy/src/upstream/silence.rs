@@ -22,6 +22,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(2);
 /// The least time from an answered probe to the next, during one search.
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
+/// How long a failed connection counts. It is longer than the rest of the request that has met it.
+const UNREACHABLE_FOR: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy)]
@@ -30,13 +32,37 @@ enum Probe {
     Answered(ProcessTick),
 }
 
-/// The latest probe of each server, by its name.
 #[derive(Default)]
-pub struct Probes(Mutex<HashMap<Arc<str>, Probe>>);
+pub struct Probes {
+    /// The latest probe of each server, by its name.
+    latest: Mutex<HashMap<Arc<str>, Probe>>,
+    /// The servers to which the last search could not connect, and when.
+    unreachable: Mutex<HashMap<Arc<str>, ProcessTick>>,
+}
 
 impl Probes {
     pub fn is_silent(&self, server: &str, now: ProcessTick) -> bool {
-        matches!(self.0.lock().get(server), Some(Probe::Sent(at)) if now.since(*at) >= SILENT_AFTER)
+        matches!(self.latest.lock().get(server), Some(Probe::Sent(at)) if now.since(*at) >= SILENT_AFTER)
+    }
+
+    /// Returns true if the server is silent, or if the last search has just failed to connect to it.
+    pub fn is_unresponsive(&self, server: &str, now: ProcessTick) -> bool {
+        self.is_silent(server, now)
+            || self.unreachable.lock().get(server).is_some_and(|at| now.since(*at) < UNREACHABLE_FOR)
+    }
+
+    /// Records when a search failed to connect to `server`, or with `None` that it has connected.
+    pub fn note_connection(&self, server: &Arc<str>, failed_at: Option<ProcessTick>) {
+        let mut unreachable = self.unreachable.lock();
+        match failed_at {
+            Some(now) => {
+                unreachable.retain(|_, at| now.since(*at) < UNREACHABLE_FOR);
+                unreachable.insert(server.clone(), now);
+            }
+            None => {
+                unreachable.remove(server);
+            }
+        }
     }
 
     /// Completes as soon as `server` is late in answering a probe, which may never happen.
@@ -54,7 +80,7 @@ impl Probes {
     fn probe_all(self: &Arc<Self>, began: ProcessTick, dialer: &Arc<Dialer>, targets: &Targets) {
         let Some(service_account) = &targets.service_account else { return };
         let (now, permits) = (dialer.clock.now(), Permits::new(u32::MAX));
-        let mut probes = self.0.lock();
+        let mut probes = self.latest.lock();
         probes.retain(|_, probe| !matches!(probe, Probe::Answered(at) if *at < began || now.since(*at) >= PROBE_PAUSE));
         for target in targets.iter() {
             let Some(permit) = permits.try_take().filter(|_| !probes.contains_key(&target.name)) else { continue };
@@ -72,9 +98,9 @@ impl Probes {
     fn end(&self, server: &Arc<str>, now: ProcessTick) {
         // A probe that has timed out must not delay the next one.
         if self.is_silent(server, now) {
-            self.0.lock().remove(server);
+            self.latest.lock().remove(server);
         } else {
-            self.0.lock().insert(server.clone(), Probe::Answered(now));
+            self.latest.lock().insert(server.clone(), Probe::Answered(now));
         }
     }
 }

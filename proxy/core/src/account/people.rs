@@ -92,6 +92,15 @@ impl People {
         self.persons(directory, words.iter().map(|spellings| self.in_any_name(spellings, Filter::contains)))
     }
 
+    /// Returns the searches for people whose names sound like all of `words`, by the directory's approximate match.
+    pub fn sounding_like(&self, words: &[&str], directory: &Directory) -> Vec<Search> {
+        let in_any_name = |word: &&str| {
+            let escaped = word.bytes().map(|byte| format!("\\{byte:02x}")).collect::<Vec<_>>().concat();
+            Filter::any(self.searched().filter_map(|name| Filter::parse(&format!("({name}~={escaped})")).ok()))
+        };
+        self.persons(directory, words.iter().map(in_any_name))
+    }
+
     /// Returns the searches for the accounts that may be locked.
     ///
     /// Directories keep the lock attribute of an expired lockout until the next login. Such entries can fill a search

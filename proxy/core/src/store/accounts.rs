@@ -33,14 +33,19 @@ impl<W> BindCache<W> {
     }
 
     /// Returns the account records with a prevented lockout (a period in which the account would be locked without the
-    /// proxy), which may be over. It locks the table for one record at a time, so that binds do not wait for the whole
-    /// scan.
+    /// proxy), which may be over.
     pub fn records_with_prevented_lock(&self) -> Vec<(RecordKey, Arc<Record>)> {
+        self.records_with(|record| record.prevented_lock().is_some())
+    }
+
+    /// Returns the records that match. It locks the table for one record at a time, so that binds do not wait for the
+    /// whole scan.
+    pub fn records_with(&self, is_wanted: impl Fn(&Record) -> bool) -> Vec<(RecordKey, Arc<Record>)> {
         let slots = self.records.read().slots();
         let mut found = Vec::new();
         for slot in 0..slots {
             let records = self.records.read();
-            found.extend(records.record_at(slot).filter(|(_, record)| record.prevented_lock().is_some()).cloned());
+            found.extend(records.record_at(slot).filter(|(_, record)| is_wanted(record)).cloned());
         }
         found
     }

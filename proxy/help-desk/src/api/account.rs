@@ -10,6 +10,9 @@ use super::block::BlockReport;
 pub struct DirectoryReport {
     /// The name of the upstream.
     pub upstream: String,
+    /// True if the server gets no logins now, because others are preferred or healthier.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<AccountReport>,
     /// The reason why the state of the account is not known.

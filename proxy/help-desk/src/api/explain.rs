@@ -1,5 +1,7 @@
 //! The answers to `/api/v1/explain` and `/api/v1/locked`.
 
+use std::collections::HashSet;
+
 use bindproxy_core::account::people::Person;
 use bindproxy_core::stats::PasswordCounter;
 use serde::{Deserialize, Serialize};
@@ -44,8 +46,7 @@ pub struct Explanation {
     /// The reason why the user cannot log in, as a sentence.
     #[serde(default)]
     pub sentence: String,
-    /// If a source is blocked for the account, the beginning of the sentence that says so, without the block's
-    /// duration.
+    /// The beginning of the sentence, without its punctuation, if the whole is too long for a heading.
     #[serde(skip)]
     pub headline: Option<String>,
     /// The time since the last login, while its password is known-good.
@@ -147,13 +148,39 @@ pub struct LockedAccounts {
     #[serde(default, skip_serializing_if = "is_zero")]
     #[serde(rename = "unlistedStopped")]
     pub unlisted_blocked: u64,
+    /// The accounts for which soft lockout throttles every unknown password.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(rename = "heldBack")]
+    pub throttled: Vec<ThrottledAccount>,
+    /// True if the list of throttled accounts (`heldBack` in JSON) may be incomplete.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(rename = "moreHeldBack")]
+    pub more_throttled: bool,
 }
 
 impl LockedAccounts {
-    /// Returns true if the lists of locked and of blocked accounts are both empty and known to be complete.
+    /// Returns true if all lists are empty and known to be complete.
     pub fn has_no_one(&self) -> bool {
-        let Self { accounts, truncated, truncated_by: _, error, blocked, more_blocked, unlisted_blocked: _ } = self;
-        accounts.is_empty() && blocked.is_empty() && error.is_none() && !truncated && !more_blocked
+        self.people() == 0 && self.error.is_none() && !self.may_lack_people()
+    }
+
+    /// Returns the number of different users in all lists.
+    pub fn people(&self) -> usize {
+        let locked = self.accounts.iter().map(|account| &account.person.dn);
+        let blocked = self.blocked.iter().map(|account| &account.person.dn);
+        let throttled = self.throttled.iter().map(|account| &account.person.dn);
+        locked.chain(blocked).chain(throttled).collect::<HashSet<_>>().len()
+    }
+
+    pub fn may_lack_people(&self) -> bool {
+        self.truncated || self.more_blocked || self.more_throttled
+    }
+
+    /// Says that the list may lack throttled accounts.
+    pub fn missing_throttled(&self) -> Option<&'static str> {
+        self.more_throttled.then_some(
+            "Some accounts whose passwords bindproxy throttles may be missing from this list. Look up a user by name.",
+        )
     }
 
     /// Says which blocked accounts the list lacks.
@@ -178,6 +205,15 @@ pub struct BlockedAccount {
     pub person: Person,
     #[serde(rename = "stop")]
     pub block: BlockReport,
+    pub sentence: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ThrottledAccount {
+    pub person: Person,
+    /// True if the password of the last login is still forwarded.
+    pub known_good_works: bool,
     pub sentence: String,
 }
 

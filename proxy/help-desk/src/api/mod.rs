@@ -26,7 +26,7 @@ pub use cluster::{
 pub use elsewhere::{Elsewhere, Place};
 pub use explain::{
     BlockedAccount, ExplainedEntry, Explanation, Finding, LockedAccount, LockedAccounts, NodeEntry, NodeExplanation,
-    People, Unresolved,
+    People, ThrottledAccount, Unresolved,
 };
 pub use flush::{FlushReport, FlushRequest, FlushedBlocks};
 pub use mode::{Mode, ModeReport};

@@ -70,6 +70,9 @@ pub struct Offender {
     /// True if the listener is in shadow mode. Used only in the human-readable explanation.
     #[serde(skip)]
     pub is_in_shadow: bool,
+    /// True if the account's cached failures were cleared after this device's last failed bind. Set only by `explain`.
+    #[serde(skip)]
+    pub is_cleared: bool,
     /// True if every bind that the proxy rejected was throttled, and no incorrect password was sent twice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "onlyHeldBack")]
@@ -166,6 +169,7 @@ impl Offender {
         self.unchecked_passwords = self.passwords.saturating_sub(wrong_passwords);
         self.only_throttled &= other.only_throttled;
         self.is_in_shadow |= other.is_in_shadow;
+        self.is_cleared &= other.is_cleared;
         self.caused_lock |= other.caused_lock;
         self.first_seen_seconds_ago = self.first_seen_seconds_ago.max(other.first_seen_seconds_ago);
         self.last_seen_seconds_ago = self.last_seen_seconds_ago.min(other.last_seen_seconds_ago);

@@ -1,20 +1,31 @@
 //! The evidence about an account: what the directories report, and how soft lockout treats the account as a result.
 
-use bindproxy_core::account::{AccountState, AccountStatus, DirectoryTime, Kind, Lock, LockEnd, PasswordChange};
-use bindproxy_core::decision::judge::{Accepted, AccountView, Forecast, Outlook, Reason, Ruling};
+use std::time::Duration;
+
+use bindproxy_core::account::{
+    AccountState, AccountStatus, DirectoryTime, Kind, Lock, LockEnd, PasswordChange, UnknownStatus,
+};
+use bindproxy_core::decision::judge::{
+    Accepted, AccountView, Forecast, KnownPassword, Outlook, PasswordClass, Reason, Ruling,
+};
 use bindproxy_core::store::record::Record;
 
-use crate::api::{AccountReport, BlockReport, Product, Refusals, Remedy, ServerFacts, Throttled};
+use crate::api::{AccountReport, BlockReport, DirectoryReport, Product, Refusals, Remedy, ServerFacts, Throttled};
 use crate::words::rfc3339;
+
+/// For this long, a login shows that no time limit of a password policy has passed. An older login may precede the limit.
+const LOGIN_PROVES_POLICY_FOR: Duration = Duration::from_secs(15 * 60);
 
 /// What the directories say about an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Account {
     Read {
-        /// One report for each server that returned the account's state.
+        /// One report for each server in use that returned the account's state.
         reports: Vec<AccountReport>,
         /// The servers that receive binds, but did not return the account's state.
         unread: Vec<String>,
+        /// The reachable servers that get no logins now. Their state does not decide whether the user can log in.
+        standbys: Vec<DirectoryReport>,
     },
     /// The directory has no account of this name.
     Missing,
@@ -42,12 +53,21 @@ pub struct Protection {
 impl Account {
     /// Creates the account's state from the report of a single server.
     pub fn of(report: AccountReport) -> Self {
-        Self::Read { reports: vec![report], unread: Vec::new() }
+        Self::Read { reports: vec![report], unread: Vec::new(), standbys: Vec::new() }
     }
 
-    /// Returns each server's report. Empty unless the account was read.
+    /// Returns the report of each server in use. Empty unless the account was read.
     pub(super) fn reports(&self) -> &[AccountReport] {
         if let Self::Read { reports, .. } = self { reports } else { &[] }
+    }
+
+    pub(super) fn standbys(&self) -> &[DirectoryReport] {
+        if let Self::Read { standbys, .. } = self { standbys } else { &[] }
+    }
+
+    /// Returns the reports of all servers. A standby may be the only one that shows some failures.
+    pub(super) fn all_reports(&self) -> impl Iterator<Item = &AccountReport> {
+        self.reports().iter().chain(self.standbys().iter().filter_map(|standby| standby.account.as_ref()))
     }
 
     /// Returns, for each kind of password, the most restrictive result of any server.
@@ -81,17 +101,17 @@ impl Account {
     /// Returns true if every domain controller that was read reports only its own failures, because none is the PDC
     /// emulator.
     pub(super) fn lacks_pdc_emulator(&self) -> bool {
-        let has = |role| self.reports().iter().any(|report| report.server.is_pdc_emulator == Some(role));
+        let has = |role| self.all_reports().any(|report| report.server.is_pdc_emulator == Some(role));
         has(false) && !has(true)
     }
 
-    /// Returns true if the account was read at every server, and each server would reveal a lockout.
+    /// Returns true if the account was read at every server in use, and each server would reveal a lockout.
     pub(super) fn shows_locks(&self) -> bool {
-        matches!(self, Self::Read { reports, unread } if unread.is_empty() && reports.iter().all(|it| !it.lock_hidden))
+        matches!(self, Self::Read { reports, unread, .. } if unread.is_empty() && reports.iter().all(|it| !it.lock_hidden))
     }
 
     pub(super) fn has_one_server(&self) -> bool {
-        matches!(self, Self::Read { reports, unread } if reports.len() + unread.len() == 1)
+        matches!(self, Self::Read { reports, unread, standbys } if reports.len() + unread.len() + standbys.len() == 1)
     }
 }
 
@@ -100,7 +120,9 @@ impl Protection {
     pub fn of(account: &AccountView<'_>) -> Self {
         let forecast = account.forecast();
         let throttled = match forecast.unknown.now {
-            Ruling::Send if forecast.has_failing_source && may_be_typing(account.record) => Some(Throttled::Repeated),
+            Ruling::Send if forecast.has_failing_source && may_need_last_attempt(&forecast, account.record) => {
+                Some(Throttled::Repeated)
+            }
             Ruling::Send => None,
             Ruling::Refuse(Reason::NotRepeated) => Some(Throttled::Repeated),
             Ruling::Refuse(_) => Some(Throttled::Unproven),
@@ -110,15 +132,17 @@ impl Protection {
     }
 }
 
-/// Returns true if a user may be typing passwords. Soft lockout reserves the account's last attempt for the user. That
-/// is not reported as an obstacle while only devices fail, or while the user can log in with the password of the last
-/// login.
-fn may_be_typing(record: &Record) -> bool {
-    match record.last_success() {
-        // The account's record stores a success with a time one tick after its bind was sent.
-        Some(at) => record.throttled().any(|held| held.at.next() >= at && !held.presented.is_stale),
-        None => record.attempts_since_success().any(|presented| !presented.is_stale),
-    }
+/// Returns true if the user's login may depend on the account's last attempt, which soft lockout reserves for a
+/// repeated password. It does not while only devices fail, or while the password of the last login is known-good and
+/// the user has not been throttled since.
+fn may_need_last_attempt(forecast: &Forecast, record: &Record) -> bool {
+    let is_known_good =
+        |it: &KnownPassword| it.outlook.class == PasswordClass::KnownGood && it.accepted != Accepted::BeforeChange;
+    let login = record.last_success();
+    // The account's record stores a success with a time one tick after its bind was sent.
+    let was_throttled = record.throttled().any(|held| Some(held.at.next()) >= login && !held.presented.is_stale);
+    let has_known_good = login.is_some() && forecast.known.first().is_some_and(is_known_good);
+    was_throttled || (!has_known_good && record.attempts_since_success().any(|presented| !presented.is_stale))
 }
 
 fn refusals(forecast: &Forecast, account: &AccountView<'_>) -> Refusals {
@@ -149,6 +173,16 @@ impl AccountReport {
     /// is throttled because of them.
     pub fn of_spare(self) -> Self {
         Self { throttled: None, refusals: Refusals::default(), block: None, ..self }
+    }
+
+    /// Drops the doubt whether a policy's maximum password age or idle limit applies, if a recent login has disproved
+    /// it. A login says nothing about hidden attributes, which an administrator may have changed since.
+    #[must_use]
+    pub fn after_login(self, state: &AccountState, last_login: Option<Duration>) -> Self {
+        let is_about_time =
+            matches!(state.status, AccountStatus::Unsure(UnknownStatus::WhichPolicy | UnknownStatus::Idle));
+        let is_disproved = is_about_time && last_login.is_some_and(|age| age < LOGIN_PROVES_POLICY_FOR);
+        if is_disproved { Self { unsure: None, ..self } } else { self }
     }
 
     pub fn of(state: &AccountState, protection: Protection) -> Self {

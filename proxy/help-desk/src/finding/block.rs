@@ -1,11 +1,12 @@
 //! Describes in words that some or all sources are blocked for an account after too many guesses.
 
+use std::cmp::Reverse;
 use std::net::Ipv6Addr;
 
 use super::diagnosis::{Case, Diagnosis};
 use super::old_passwords::MAX_STEPS;
 use super::sentence::{FLUSH, for_and_until};
-use crate::api::{BlockReport, BlockedSource, Throttled};
+use crate::api::{BlockReport, BlockedSource, Offender, Throttled};
 use crate::words::{number, shortened};
 
 /// The maximum number of sources that a sentence names.
@@ -24,13 +25,25 @@ impl BlockReport {
             return "to any application that uses bindproxy".to_owned();
         }
         let mut names: Vec<String> = self.sources.iter().take(MAX_NAMED).map(name).collect();
-        if self.sources.len() > MAX_NAMED {
+        if self.hides_sources() {
             names.push(format!("{} more", number((self.sources.len() - MAX_NAMED) as u64)));
         }
         format!("through {}", names.join(" or "))
     }
 
-    fn headline(&self, who: &str) -> String {
+    /// Returns true if the sentences do not name every blocked source.
+    pub fn hides_sources(&self) -> bool {
+        self.sources.len() > MAX_NAMED
+    }
+
+    /// Moves the sources with the most guesses to the front, if not all sources can be named.
+    pub fn put_busiest_first(&mut self, devices: &[Offender]) {
+        if self.hides_sources() {
+            self.sources.sort_by_cached_key(|source| Reverse(guesses_of(source, devices)));
+        }
+    }
+
+    pub(super) fn headline(&self, who: &str) -> String {
         format!("{} cannot log in {}", shortened(who), self.place())
     }
 }
@@ -52,11 +65,6 @@ impl Diagnosis<'_> {
         } else {
             format!("{blocked} {}", self.other_applications(block, who))
         }
-    }
-
-    /// Returns the beginning of the diagnosis sentence, if that sentence is about blocked sources.
-    pub fn headline(&self, who: &str) -> Option<String> {
-        self.account.block().filter(|_| !self.is_refused_by_directory()).map(|block| block.headline(who))
     }
 
     fn other_applications(&self, block: &BlockReport, who: &str) -> String {
@@ -104,6 +112,16 @@ fn name(BlockedSource { source, source_name, is_application, hint: _ }: &Blocked
         None if source == "local" => "the unix socket".to_owned(),
         None => blocked_addresses(source),
     }
+}
+
+/// The passwords of a blocked source are not examined, so each of its binds counts as a guess.
+fn guesses_of(source: &BlockedSource, devices: &[Offender]) -> u64 {
+    let is_own = |device: &&Offender| match device.application() {
+        Some(application) => source.is_application && source.source_name.as_deref() == Some(application),
+        None => !source.is_application && blocked_addresses(&device.source) == blocked_addresses(&source.source),
+    };
+    let guesses = devices.iter().filter(is_own).map(|device| device.blocked.saturating_add(device.passwords.into()));
+    guesses.fold(0, u64::saturating_add)
 }
 
 /// Returns the /64 of an IPv6 address, because the whole network is blocked.

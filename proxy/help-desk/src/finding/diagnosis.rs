@@ -10,7 +10,8 @@ use super::cause::{Cause, Seen};
 use super::external_failures::ExternalFailures;
 use super::failures::Failures;
 use super::last_answer::LastAnswer;
-use crate::api::{AccountReport, Finding, Offender, Refusals, Remedy, Throttled};
+use super::throttling::last_login_passes;
+use crate::api::{AccountReport, BlockReport, Finding, Offender, Refusals, Remedy, Throttled};
 
 /// Why somebody can or cannot log in, with the evidence for it.
 #[derive(Clone, Debug)]
@@ -25,6 +26,14 @@ pub struct Diagnosis<'a> {
     pub(super) may_lack_repeats: bool,
     /// The directory's last answer to a bind. Set only if no read of the account's state provides better information.
     pub(super) last_answer: Option<LastAnswer>,
+    /// Set while `bindproxy bypass` forwards every bind.
+    pub(super) bypass: Option<Bypass>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Bypass {
+    /// The block that would apply without the bypass.
+    pub(super) suspended: Option<BlockReport>,
 }
 
 #[derive(Clone, Debug)]
@@ -72,12 +81,11 @@ impl Unknown<'_> {
 }
 
 impl<'a> Case<'a> {
-    /// Returns the most severe state that any server reports. The report of a spare server, which does not get the next
-    /// password, counts for lockouts, but not for throttling.
+    /// Returns the most severe state that any server in use reports.
     fn of(account: &'a Account, failed: &'a Failures) -> Self {
         let unknown = |why| Self::Unknown(why, failed.seen());
         let (reports, unread) = match account {
-            Account::Read { reports, unread } if !reports.is_empty() => (reports, unread),
+            Account::Read { reports, unread, .. } if !reports.is_empty() => (reports, unread),
             Account::Read { .. } | Account::Hidden { .. } => return unknown(Unknown::Hidden),
             Account::NotConfigured => return unknown(Unknown::NotConfigured),
             Account::Nameless => return unknown(Unknown::Nameless),
@@ -92,7 +100,8 @@ impl<'a> Case<'a> {
         };
         // A domain controller counts only its own failures. With its count of 1, a single typo would seem to explain a
         // lockout that took five failures, so the highest counter is used, which is that of the PDC emulator.
-        let lock = reports.iter().filter(|report| report.locked).min_by_key(|report| Reverse(report.failures));
+        let lock = account.all_reports().filter(|report| report.locked).min_by_key(|report| Reverse(report.failures));
+        let lock = lock.filter(|_| reports.iter().any(|report| report.locked));
         locked_or_disabled(Bar::Disabled, |report| report.disabled)
             .or_else(|| lock.map(|lock| Self::Locked(lock, failed.cause(lock, account.has_one_server()))))
             .or_else(|| locked_or_disabled(Bar::AccountExpired, |report| report.account_expired))
@@ -122,6 +131,7 @@ impl<'a> Diagnosis<'a> {
             external,
             may_lack_repeats: failed.may_lack_repeats(),
             last_answer: None,
+            bypass: None,
         }
     }
 
@@ -181,7 +191,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     pub(super) fn last_login_passes(&self) -> bool {
-        self.failed.last_login.is_some() && !self.refusals.is_last_login_refused
+        last_login_passes(self.refusals, self.failed.last_login)
     }
 
     /// Records that a sprayed password was rejected for the account. If another condition rejects every password, that

@@ -41,13 +41,14 @@ pub(super) enum Counter {
 
 impl<'a> ExternalFailures<'a> {
     pub(super) fn of(account: &Account, failed: &'a Failures) -> Option<Self> {
-        let Account::Read { reports, unread } = account else { return None };
+        let Account::Read { unread, standbys, .. } = account else { return None };
         // The servers' failure counts are never added up: replicas copy them, and the PDC emulator of Active Directory
         // has the sum.
-        let highest = reports.iter().max_by_key(|report| {
+        let highest = account.all_reports().max_by_key(|report| {
             (report.failures, report.locked, report.failures_within_seconds.unwrap_or(u64::MAX))
         })?;
-        let has_all_counters = unread.is_empty() && reports.iter().all(|report| !report.failures_hidden);
+        let are_all_read = unread.is_empty() && standbys.iter().all(|standby| standby.account.is_some());
+        let has_all_counters = are_all_read && account.all_reports().all(|report| !report.failures_hidden);
         let counter = match highest.failures {
             0 if !highest.locked => return None,
             0 if highest.failures_hidden => Counter::Hidden,

@@ -5,6 +5,7 @@
 
 mod account;
 mod block;
+mod bypass;
 mod cause;
 mod diagnosis;
 mod elsewhere;
@@ -16,6 +17,8 @@ mod old_passwords;
 mod repeats;
 mod right_after_all;
 mod sentence;
+mod standby;
+mod throttling;
 mod unlock;
 
 pub use account::{Account, Protection};

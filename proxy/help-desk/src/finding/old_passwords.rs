@@ -8,6 +8,9 @@ pub(super) const MAX_STEPS: usize = 5;
 
 pub(super) fn still_sending(old: &OldPasswords<'_>) -> String {
     match old.devices {
+        _ if old.is_cleared() => {
+            "A password failed repeatedly, but not since the cached failures were cleared".to_owned()
+        }
         1 => "One device still sends an old password".to_owned(),
         several => format!("{several} devices still send an old password"),
     }
@@ -21,7 +24,13 @@ pub(super) fn with_old_password(old: &OldPasswords<'_>) -> String {
 }
 
 pub(super) fn update(old: &OldPasswords<'_>) -> Vec<String> {
-    [find(old), vec![format!("Enter the new password {}, or remove the account from the device.", on(old))]].concat()
+    let mut steps = Vec::new();
+    if old.is_cleared() {
+        steps.push("The password may be correct now. Look for a device only if it fails again.".to_owned());
+    }
+    steps.extend(find(old));
+    steps.push(format!("Enter the new password {}, or remove the account from the device.", on(old)));
+    steps
 }
 
 pub(super) fn on(old: &OldPasswords<'_>) -> &'static str {

@@ -21,6 +21,14 @@ pub(super) struct OldPasswords<'a> {
     pub(super) has_unknown_place: bool,
 }
 
+impl OldPasswords<'_> {
+    /// Returns true if none of the passwords was sent since the cached failures were cleared. Each of them may be
+    /// correct by now, such as a new password that was tried before it was set.
+    pub(super) fn is_cleared(&self) -> bool {
+        !self.has_unknown_place && !self.places.is_empty() && self.places.iter().all(|it| it.origin.total().is_cleared)
+    }
+}
+
 /// A source, such as a mail server, behind which devices repeat an incorrect password.
 #[derive(Clone, Debug)]
 pub(super) struct OldPassword<'a> {

@@ -6,9 +6,10 @@ use super::diagnosis::{Bar, Case, Diagnosis, Unknown};
 use super::external_failures::ExternalFailures;
 use super::failures::Coverage;
 use super::old_passwords::{find, on, still_sending, update, with_old_password};
+use super::throttling;
 use super::unlock::Unlock;
 use crate::api::{AccountReport, Place, Product, Remedy, Throttled};
-use crate::words::{capitalised, counted, exact_length, length, shortened};
+use crate::words::{capitalised, counted, exact_length, length, minute_of, shortened};
 
 pub(super) const FLUSH: &str = "clear the cached failures (flush)";
 const WITHOUT_PDC_EMULATOR: &str =
@@ -17,16 +18,35 @@ const UNKNOWN_END: &str =
     "The end of the lockout is not known, because the directory does not show which of its policies applies.";
 const TRYING: &str = "Someone is trying different passwords";
 const TYPED_TWICE: &str = "the user to enter the password carefully, and again after a few seconds";
+/// A longer sentence fills the screen of a phone if all of it is a heading.
+const MAX_HEADLINE_CHARACTERS: usize = 80;
 
 impl Diagnosis<'_> {
     /// `who` is the person's name.
     pub fn sentence(&self, who: &str) -> String {
-        let sentence = self.sentence_with_numbers(&shortened(who));
+        let mut sentences = vec![self.sentence_with_numbers(&shortened(who))];
+        sentences.extend(self.remark_on_bypass().into_iter().chain(self.remarks_on_standbys()));
         match &self.case {
-            _ if self.account.lacks_pdc_emulator() => format!("{sentence} {WITHOUT_PDC_EMULATOR}"),
-            Case::Locked(lock, _) if lock.lock_end_unknown => format!("{sentence} {UNKNOWN_END}"),
-            _ => sentence,
+            _ if self.account.lacks_pdc_emulator() => sentences.push(WITHOUT_PDC_EMULATOR.to_owned()),
+            Case::Locked(lock, _) if lock.lock_end_unknown => sentences.push(UNKNOWN_END.to_owned()),
+            _ => {}
         }
+        sentences.join(" ")
+    }
+
+    /// Returns the first clause of the sentence, without its punctuation, if the whole is too long for a heading.
+    pub fn headline(&self, who: &str) -> Option<String> {
+        if let Some(block) = self.account.block().filter(|_| !self.is_refused_by_directory()) {
+            return Some(block.headline(who));
+        }
+        let (sentence, who) = (self.sentence(who), shortened(who));
+        if sentence.chars().count() <= MAX_HEADLINE_CHARACTERS {
+            return None;
+        }
+        // The period in `John Q. Public` ends no sentence.
+        let masked = sentence.replace(&*who, &"x".repeat(who.len()));
+        let end = [". ", ": "].into_iter().filter_map(|mark| masked.find(mark)).min()?;
+        sentence.get(..end).map(str::to_owned)
     }
 
     fn sentence_with_numbers(&self, who: &str) -> String {
@@ -61,29 +81,12 @@ impl Diagnosis<'_> {
                 }
             }
             Case::Throttled { passwords, seen } => {
-                let after = format!("after {}, bindproxy throttles", counted(self.refusals.spent.into(), "failure"));
                 let unknown = match self.account {
                     Account::Missing => " No account has this name, but it could be a root DN.",
                     Account::Read { reports, .. } if reports.iter().all(|report| !report.lock_hidden) => "",
                     _ => " The directory does not say if the account is locked.",
                 };
-                let sentence = match (passwords, self.last_login_passes()) {
-                    (Throttled::Unproven, false) => {
-                        format!("{who} cannot log in for now: {after} every password to prevent a lockout.")
-                    }
-                    (Throttled::Unproven, true) => {
-                        format!(
-                            "{who} cannot log in with a new password: {after} every password except the one used for \
-                             the last login."
-                        )
-                    }
-                    (Throttled::Repeated, _) => {
-                        format!(
-                            "{who} may need two attempts: {after} a new password until it is sent again after a \
-                             pause."
-                        )
-                    }
-                };
+                let sentence = throttling::sentence(who, *passwords, self.refusals, self.failed.last_login);
                 let guesses = match seen {
                     Seen::Guesses(guessing) => format!(" {}", guesses(guessing, "Someone is guessing the password")),
                     Seen::OldPassword(_) | Seen::Few(_) | Seen::Nothing(_) => String::new(),
@@ -126,17 +129,18 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Nothing keeps a phone's old password from the directory if its listener is in shadow mode.
+    /// Nothing keeps a phone's old password from the directory during a bypass, or if its listener is in shadow mode.
     fn shadow_warning(&self, seen: &Seen<'_>) -> String {
         let (Seen::OldPassword(old) | Seen::Guesses(Guessing { old, .. })) = seen else { return String::new() };
         if !old.places.iter().any(|place| place.origin.total().is_in_shadow) {
             return String::new();
         }
+        let cause = if self.bypass.is_some() { "The bypass" } else { "Shadow mode" };
         let counters = self.account.reports().iter().filter(|report| !report.failures_hidden);
         match counters.filter_map(|report| report.max_failures?.checked_sub(report.failures)).min() {
-            Some(1) => " Shadow mode forwards it, and the next failure locks the account.".to_owned(),
-            Some(left @ 2..) => format!(" Shadow mode forwards it, and {left} more failures lock the account."),
-            Some(0) | None => " Shadow mode forwards it, so it can lock the account.".to_owned(),
+            Some(1) => format!(" {cause} forwards it, and the next failure locks the account."),
+            Some(left @ 2..) => format!(" {cause} forwards it, and {left} more failures lock the account."),
+            Some(0) | None => format!(" {cause} forwards it, so it can lock the account."),
         }
     }
 
@@ -149,6 +153,12 @@ impl Diagnosis<'_> {
     /// Returns the steps that the help desk should take, in order. `places` are the systems that check passwords
     /// without the proxy.
     pub fn next_steps(&self, who: &str, places: &[Place]) -> Vec<String> {
+        let mut steps = self.steps_for_servers_in_use(who, places);
+        steps.extend(self.step_for_bypass().into_iter().chain(self.step_for_standbys()));
+        steps
+    }
+
+    fn steps_for_servers_in_use(&self, who: &str, places: &[Place]) -> Vec<String> {
         let Some(block) = self.account.block() else { return self.steps_without_block(who, places) };
         let mut steps = self.steps_of_block(block, &shortened(who));
         if self.is_refused_by_directory() {
@@ -208,7 +218,7 @@ impl Diagnosis<'_> {
         let who = &*shortened(who);
         let one = |step: &str| vec![step.to_owned()];
         match &self.case {
-            Case::Open(seen @ Seen::OldPassword(_)) => {
+            Case::Open(seen @ Seen::OldPassword(_)) if self.step_for_standbys().is_none() => {
                 let mut steps = about(seen, who);
                 steps
                     .last_mut()
@@ -355,7 +365,7 @@ fn unknown_account(unknown: Unknown<'_>, who: &str, seen: &Seen<'_>) -> String {
     match seen {
         Seen::Guesses(guessing) => format!("{verdict} {}", guesses(guessing, TRYING)),
         // Without the state of the account, a refused password need not be an old one: the account may have been locked.
-        Seen::OldPassword(old) if unknown.lacks_account() => {
+        Seen::OldPassword(old) if unknown.lacks_account() && !old.is_cleared() => {
             let sending = match old.devices {
                 1 => "One device keeps".to_owned(),
                 several => format!("{several} devices keep"),
@@ -430,12 +440,4 @@ fn about(seen: &Seen<'_>, who: &str) -> Vec<String> {
 /// Writes the remaining time of a lockout or a block, as in `for 23 minutes, until 2026-12-22 14:31 UTC`.
 pub(super) fn for_and_until(seconds: u64, until: &str) -> String {
     format!("for {}, until {}", exact_length(seconds), minute_of(until))
-}
-
-/// Shortens `2026-12-22T14:31:00Z` to `2026-12-22 14:31 UTC`.
-fn minute_of(time: &str) -> String {
-    match (time.get(..10), time.get(11..16)) {
-        (Some(day), Some(minute)) => format!("{day} {minute} UTC"),
-        _ => time.to_owned(),
-    }
 }

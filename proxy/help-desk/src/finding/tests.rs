@@ -4,7 +4,10 @@ use bindproxy_core::stats::PasswordCounter;
 use bindproxy_core::store::Digest;
 
 use super::*;
-use crate::api::{AccountReport, BlockReport, BlockedSource, Finding, Offender, Place, Product, Throttled};
+use crate::api::{
+    AccountReport, BlockReport, BlockedSource, DirectoryReport, Finding, Offender, Person, Place, Product, Throttled,
+    ThrottledAccount,
+};
 
 const HOUR: u64 = 3600;
 
@@ -389,7 +392,7 @@ fn the_explanation_of_a_blocked_source_never_says_that_the_user_can_log_in() {
         // The second server shows a password change that the first one lacks, and both count failures that bypassed the
         // proxy.
         let reports = vec![AccountReport { block: Some(block), ..counting(3) }, counting(3)];
-        let account = Account::Read { reports, unread: Vec::new() };
+        let account = Account::Read { reports, unread: Vec::new(), standbys: Vec::new() };
         let failed = failed(&[], &[]);
         let diagnosis = Diagnosis::of(&account, &failed);
         let said = format!("{} {:?}", diagnosis.sentence("Alice"), diagnosis.next_steps("Alice", &[]));
@@ -427,9 +430,13 @@ fn an_unknown_account_state_is_never_reported_as_not_locked() {
         Account::Hidden { block: None },
         Account::NotConfigured,
         Account::Nameless,
-        Account::Read { reports: Vec::new(), unread: Vec::new() },
-        Account::Read { reports: vec![open()], unread: vec!["dc2".to_owned()] },
-        Account::Read { reports: vec![open(), AccountReport { disabled: true, ..open() }], unread: Vec::new() },
+        Account::Read { reports: Vec::new(), unread: Vec::new(), standbys: Vec::new() },
+        Account::Read { reports: vec![open()], unread: vec!["dc2".to_owned()], standbys: Vec::new() },
+        Account::Read {
+            reports: vec![open(), AccountReport { disabled: true, ..open() }],
+            unread: Vec::new(),
+            standbys: Vec::new(),
+        },
         account(|it| it.unsure = Some("the account requires a smart card".to_owned())),
     ] {
         for failed in [failed(&[], &[]), failed(&[device(9, 1, 1)], &[1]), failed(&[device(0, 5, 5)], &[1; 5])] {
@@ -497,6 +504,7 @@ fn the_highest_failure_count_is_used_and_a_login_resets_it_only_with_a_single_se
     let servers = |counters: &[u32], unread: &[&str]| Account::Read {
         reports: counters.iter().copied().map(counting).collect(),
         unread: unread.iter().copied().map(str::to_owned).collect(),
+        standbys: Vec::new(),
     };
     let mut failed = refused(&[400, 500], failed(&[], &[]));
     failed.history.last_success = Some(Duration::from_secs(300));
@@ -516,7 +524,10 @@ fn without_the_pdc_emulator_the_failure_count_is_only_a_lower_bound() {
             report.server.is_pdc_emulator = *role;
             report
         };
-        sentence(&Account::Read { reports: roles.iter().map(report).collect(), unread: Vec::new() }, &failed(&[], &[]))
+        sentence(
+            &Account::Read { reports: roles.iter().map(report).collect(), unread: Vec::new(), standbys: Vec::new() },
+            &failed(&[], &[]),
+        )
     };
     let complete = "Alice can log in, but the directory counts 3 failures, and bindproxy knows of none.";
     assert_eq!([told(&[None]), told(&[Some(false), Some(true)])], [complete; 2]);
@@ -530,7 +541,8 @@ fn without_the_pdc_emulator_the_failure_count_is_only_a_lower_bound() {
 #[test]
 fn the_cause_of_a_lockout_is_determined_from_the_highest_failure_count() {
     let reports = [1, 5].map(|failures| AccountReport { locked: true, ..counting(failures) }).to_vec();
-    let (account, typo) = (Account::Read { reports, unread: Vec::new() }, failed(&[device(0, 1, 1)], &[1]));
+    let (account, typo) =
+        (Account::Read { reports, unread: Vec::new(), standbys: Vec::new() }, failed(&[device(0, 1, 1)], &[1]));
     assert_eq!(Diagnosis::of(&account, &typo).finding(), Finding::LockedElsewhere);
     assert_eq!(numbers(&account, &typo), Some((Some(5), 1)));
 }
@@ -623,4 +635,84 @@ fn without_account_state_tracking_a_flush_is_advised_while_the_cache_rejects_a_p
     assert!(advises_flush(&failed), "she may have tried her next password too early");
     failed.remembered[0].is_still_refused = false;
     assert!(!advises_flush(&failed));
+}
+
+#[test]
+fn the_state_of_a_standby_is_only_a_remark() {
+    let (failed, open) = (failed(&[], &[]), AccountReport::default);
+    let with_standby = |in_use, account| Account::Read {
+        reports: vec![in_use],
+        unread: Vec::new(),
+        standbys: vec![DirectoryReport { upstream: "dc2".to_owned(), standby: true, account, error: None }],
+    };
+    let locked = || AccountReport { locked: true, ..counting(1) };
+    for (standby, remark) in [(Some(locked()), "shows the account as locked"), (None, "did not return the account")] {
+        let account = with_standby(open(), standby);
+        let expected =
+            format!("Alice can log in. Nothing is wrong here. The server dc2, which is not in use, {remark}.");
+        assert_eq!(sentence(&account, &failed), expected);
+        assert_eq!(Diagnosis::of(&account, &failed).can_log_in(), Some(true));
+    }
+    let said = sentence(&with_standby(locked(), Some(locked())), &failed);
+    assert!(said.starts_with("Alice is locked out") && !said.contains("dc2"), "{said}");
+}
+
+#[test]
+fn during_a_bypass_the_diagnosis_names_the_bypass_and_the_block_that_returns() {
+    let (account, failed) = (account(|_| {}), failed(&[Offender { is_in_shadow: true, ..device(0, 2, 1) }], &[]));
+    assert_eq!(
+        Diagnosis::of(&account, &failed).during_bypass(Some(block(&["a"]))).sentence("Alice"),
+        "Alice can log in. One device still sends an old password. The bypass forwards it, and 3 more failures lock \
+         the account. After too many guesses, logins through a were blocked. The block returns if the bypass ends \
+         before 2026-12-22 14:31 UTC."
+    );
+}
+
+#[test]
+fn a_password_is_not_said_to_be_still_sent_until_it_has_failed_again_after_a_flush() {
+    let cleared = || Offender { is_cleared: true, ..device(2, 1, 1) };
+    for account in [account(|_| {}), Account::NotConfigured] {
+        let said = sentence(&account, &failed(&[cleared()], &[]));
+        assert!(
+            said.ends_with(". A password failed repeatedly, but not since the cached failures were cleared."),
+            "{said}"
+        );
+    }
+    let said = sentence(&account(|_| {}), &failed(&[cleared(), from("phone", device(9, 2, 1))], &[]));
+    assert!(said.contains("still send"), "{said}");
+}
+
+#[test]
+fn a_block_names_the_source_with_the_most_guesses() {
+    let mut block = block(&["a", "b", "c", "2001:db8::1"]);
+    let guessed = [("a", 3), ("b", 5), ("c", 3), ("2001:db8::1", 3), ("2001:db8::2", 3)];
+    block.put_busiest_first(&guessed.map(|(source, passwords)| from(source, device(9, 0, passwords))));
+    assert_eq!(block.place(), "through 2001:db8::/64 or b or a or 1 more");
+}
+
+#[test]
+fn the_headline_of_a_long_sentence_is_its_first_clause() {
+    let headline = |account: Account| Diagnosis::of(&account, &failed(&[], &[])).headline("John Q. Public");
+    assert_eq!(headline(account(|_| {})), None);
+    assert_eq!(
+        headline(account(|it| it.throttled = Some(Throttled::Repeated))).unwrap(),
+        "John Q. Public may need two attempts"
+    );
+    assert_eq!(
+        headline(account(lock)).unwrap(),
+        "John Q. Public is locked out until an administrator unlocks the account"
+    );
+}
+
+#[test]
+fn a_throttled_account_is_listed_with_the_sentence_of_its_diagnosis() {
+    let alice = Person { login: "Alice".to_owned(), ..Person::default() };
+    let throttling = |passwords| AccountReport { throttled: Some(passwords), ..AccountReport::default() };
+    for last_login in [None, Some(Duration::from_secs(HOUR))] {
+        let listed = ThrottledAccount::of(&alice, &throttling(Throttled::Unproven), last_login).unwrap();
+        let failed = Failures { last_login, ..failed(&[], &[]) };
+        assert_eq!(listed.sentence, sentence(&Account::of(throttling(Throttled::Unproven)), &failed));
+        assert_eq!(listed.known_good_works, last_login.is_some());
+        assert_eq!(ThrottledAccount::of(&alice, &throttling(Throttled::Repeated), last_login), None);
+    }
 }

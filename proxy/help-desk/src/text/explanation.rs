@@ -17,7 +17,7 @@ pub fn explanation(explanation: &Explanation) -> String {
             (Some(account), _) => account_state(account),
             (None, error) => whole(error.as_deref().unwrap_or("unknown")),
         };
-        (format!("at {}", safe(&report.upstream)), said)
+        (format!("at {}", safe(&report.upstream)), if report.standby { said + " (not in use)" } else { said })
     });
     let directories: Vec<_> = directories.collect();
     let person = explanation.person.as_ref();

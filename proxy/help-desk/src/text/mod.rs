@@ -170,8 +170,14 @@ mod tests {
             next: evil.to_owned(),
             devices: vec![offender(evil, 5)],
             directories: vec![
-                DirectoryReport { upstream: evil.to_owned(), account: None, error: Some(evil.to_owned()) },
                 DirectoryReport {
+                    upstream: evil.to_owned(),
+                    standby: false,
+                    account: None,
+                    error: Some(evil.to_owned()),
+                },
+                DirectoryReport {
+                    standby: false,
                     upstream: "dc1".to_owned(),
                     account: Some(AccountReport {
                         locked: true,

@@ -36,8 +36,7 @@ pub fn people(found: &People) -> String {
 }
 
 pub fn locked(report: &LockedAccounts) -> String {
-    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, more_blocked: _, unlisted_blocked: _ } =
-        report;
+    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, throttled, .. } = report;
     let mut text = String::new();
     if let Some(error) = error {
         let _ = writeln!(text, "Not known: {}.", safe(error));
@@ -45,6 +44,9 @@ pub fn locked(report: &LockedAccounts) -> String {
         text.push_str("No user is locked out.\n");
     }
     for account in blocked {
+        let _ = writeln!(text, "{}", whole(&account.sentence));
+    }
+    for account in throttled {
         let _ = writeln!(text, "{}", whole(&account.sentence));
     }
     for account in accounts {
@@ -56,7 +58,7 @@ pub fn locked(report: &LockedAccounts) -> String {
     if *truncated {
         let _ = writeln!(text, "{}", whole(&locks_may_be_missing(truncated_by.as_deref())));
     }
-    if let Some(sentence) = report.missing_blocks() {
+    for sentence in report.missing_blocks().as_deref().into_iter().chain(report.missing_throttled()) {
         let _ = writeln!(text, "{sentence}");
     }
     text

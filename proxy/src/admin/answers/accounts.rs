@@ -22,6 +22,8 @@ pub(super) struct Asked {
     /// True if the next password may go to this server. False for a spare server, whose failure count therefore does
     /// not apply.
     pub(super) is_next: bool,
+    /// True if the server gets no logins at all now. A spare server may still get those with a known-good password.
+    pub(super) is_standby: bool,
 }
 
 impl Asked {
@@ -54,13 +56,15 @@ pub(super) async fn ask(lookup: &DirectoryLookup, name: &str) -> Vec<Asked> {
     for (upstream, asking) in asked {
         // A task that panicked has no answer.
         let Ok(state) = asking.await else { continue };
-        answers.push(Asked { upstream, state, is_next: false });
+        answers.push(Asked { upstream, state, is_next: false, is_standby: false });
     }
     let is_reachable =
         |target: &Target| answers.iter().any(|asked| *asked.upstream == *target.name && asked.is_reachable());
     let next = lookup.targets.next_for_password(id(&answers), is_reachable);
     for asked in &mut answers {
         asked.is_next = next.iter().any(|target| *target.name == *asked.upstream);
+        let is_chosen = |target| lookup.targets.takes_new_clients(target) && *target.name == *asked.upstream;
+        asked.is_standby = !asked.is_next && !lookup.targets.iter().any(is_chosen);
     }
     answers
 }
@@ -83,20 +87,21 @@ pub(super) fn evidence(
         }
         _ => error.to_string(),
     };
-    let report = |Asked { upstream, state, is_next }: &Asked| {
+    let report = |Asked { upstream, state, is_next, is_standby }: &Asked| {
         let account = state.as_ref().ok().map(|state| report_of(state, upstream));
         DirectoryReport {
             upstream: upstream.clone(),
+            standby: *is_standby,
             account: if *is_next { account } else { account.map(AccountReport::of_spare) },
             error: state.as_ref().err().map(in_words),
         }
     };
     let directories: Vec<DirectoryReport> = asked.iter().map(report).collect();
-    let reports: Vec<AccountReport> = directories.iter().filter_map(|directory| directory.account.clone()).collect();
     let unread: Vec<&Asked> = asked.iter().filter(|asked| asked.state.is_err() && asked.is_reachable()).collect();
     let is_missing = |asked: &&Asked| matches!(asked.state, Err(LookupError::Read(ReadError::NotFound)));
-    let account = if !reports.is_empty() {
-        Account::Read { reports, unread: unread.iter().map(|asked| asked.upstream.clone()).collect() }
+    let account = if directories.iter().any(|directory| directory.account.is_some()) {
+        let reachable = directories.iter().zip(asked).filter(|(_, asked)| asked.is_reachable());
+        combined(reachable.map(|(directory, _)| directory.clone()).collect())
     } else if !asked.is_empty() && unread.is_empty() {
         Account::Down
     } else if *search == NameSearch::Complete && !unread.is_empty() && unread.iter().all(is_missing) {
@@ -105,6 +110,20 @@ pub(super) fn evidence(
         without_state(lookup, Account::Hidden { block: None })
     };
     (account, directories)
+}
+
+/// Combines the reports of the reachable servers. A standby's report decides only if no server in use has one.
+fn combined(mut directories: Vec<DirectoryReport>) -> Account {
+    let is_read_in_use = directories.iter().any(|directory| !directory.standby && directory.account.is_some());
+    let standbys = directories.extract_if(.., |directory| directory.standby && is_read_in_use).collect();
+    let (mut reports, mut unread) = (Vec::new(), Vec::new());
+    for DirectoryReport { upstream, account, .. } in directories {
+        match account {
+            Some(report) => reports.push(report),
+            None => unread.push(upstream),
+        }
+    }
+    Account::Read { reports, unread, standbys }
 }
 
 /// Returns why no server has returned the account's state: none is up, `directory` is not set, or `otherwise`.

@@ -104,11 +104,14 @@ impl DirectoryLookup {
                 std::future::pending::<()>().await;
             }
         };
-        tokio::select! {
+        let answer = tokio::select! {
             biased;
-            () = silence => Err(if target.plan().is_up { LookupError::Silent } else { LookupError::Down }),
-            answer = request => Ok(answer?),
-        }
+            () = silence => return Err(if target.plan().is_up { LookupError::Silent } else { LookupError::Down }),
+            answer = request => answer,
+        };
+        let failed_at = matches!(answer, Err(InquiryError::Connect(_))).then(|| self.dialer.clock.now());
+        self.probes.note_connection(&target.name, failed_at);
+        Ok(answer?)
     }
 
     /// Returns the first upstream that answers, and its answer. `searches` may be called for several directories.
@@ -119,6 +122,14 @@ impl DirectoryLookup {
         &self,
         searches: impl Fn(&People, &Directory) -> Vec<Search>,
     ) -> Result<(Arc<str>, Found), String> {
+        self.ask_in_turn(searches, |upstream, limit| self.log_limit(upstream, limit)).await
+    }
+
+    async fn ask_in_turn(
+        &self,
+        searches: impl Fn(&People, &Directory) -> Vec<Search>,
+        on_limit: impl Fn(&str, SearchLimit),
+    ) -> Result<(Arc<str>, Found), String> {
         let mut problem = "no directory is up".to_owned();
         let Some(service_account) = &self.targets.service_account else {
             return Err("add `directory` to the configuration so that bindproxy can read accounts".to_owned());
@@ -126,8 +137,8 @@ impl DirectoryLookup {
         let permits = Permits::new(u32::MAX);
         let mut servers: Vec<_> = self.targets.iter().filter(|target| target.plan().is_up).collect();
         // Healthy servers first. A replica that has lost its data still answers, but would tell the help desk that
-        // Alice has no account and that nobody is locked.
-        servers.sort_by_cached_key(|target| target.plan().rank());
+        // Alice has no account and that nobody is locked. Likewise, a lockout at a standby keeps no user out.
+        servers.sort_by_cached_key(|target| (target.plan().rank(), !self.targets.takes_new_clients(target)));
         for target in servers {
             let Some(permit) = permits.try_take() else { continue };
             // A process of Samba answers one request at a time, so the probe that tests whether the server responds may
@@ -140,7 +151,7 @@ impl DirectoryLookup {
             let asking = unpooled_reads::ask(&self.dialer, target, permit, service_account, searches, LIMIT);
             let answer = self.unless_silent(target, asking, || is_searching_samba.load(Ordering::Relaxed)).await;
             if let Ok(Found { cut_by: Some(limit), .. }) | Err(LookupError::Read(ReadError::Limit(limit))) = &answer {
-                self.log_limit(&target.name, *limit);
+                on_limit(&target.name, *limit);
             }
             match answer {
                 Ok(found) => return Ok((target.name.clone(), found)),
@@ -192,6 +203,14 @@ impl DirectoryLookup {
         let mut found = self.matches(found);
         found.people.retain(|(_, person)| !is_computer(&person.login));
         Ok(found)
+    }
+
+    /// Finds people whose names sound like these words. A limit is not logged, because the indexes that its message
+    /// recommends do not cover this search.
+    pub(super) async fn sounding_like(&self, words: &[&str]) -> Vec<Person> {
+        let answer = self.ask_in_turn(|people, directory| people.sounding_like(words, directory), |_, _| {}).await;
+        let people = answer.into_iter().flat_map(|(_, found)| self.with_persons(found.entries));
+        people.map(|(_, person)| person).filter(|person| !is_computer(&person.login)).collect()
     }
 
     fn matches(&self, found: Found) -> Matches {

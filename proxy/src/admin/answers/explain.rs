@@ -37,7 +37,8 @@ impl Api {
                 match suggestion {
                     Some(said) => Explanation {
                         suggested: true,
-                        sentence: format!("{said} {}", explanation.sentence),
+                        sentence: format!("{said}? {}", explanation.sentence),
+                        headline: Some(said),
                         ..explanation
                     },
                     None => explanation,
@@ -66,6 +67,7 @@ impl Api {
         );
         let Recorded { mut devices, coverage, has_overflowed, last_obstacle, right_password_at } =
             records.pop().ok_or(Unresolved::Nobody { similar: Vec::new() })?;
+        self.mark_cleared(&mut devices, &sought[0], cached.as_ref());
         // A name that may be a password is hidden in lists, but the help desk has typed this one.
         for device in devices.iter_mut().filter(|device| device.name == device.short_hash) {
             let short_hash =
@@ -81,10 +83,14 @@ impl Api {
 
         let described = |mut block| {
             hints::describe_block(&mut block, &self.settings.load(), person.as_ref(), first);
+            block.put_busiest_first(&devices);
             block
         };
+        let got_in = merge_explain::last_login(&answers.views, right_password_at);
+        let last_obstacle = last_obstacle.filter(|(_, age)| got_in.is_none_or(|login| *age < login));
+        let undisputed_login = got_in.filter(|_| last_login.is_some() && last_obstacle.is_none());
         let report_of = |state: &AccountState, server: &str| {
-            let report = self.account_report(state, server, last_login);
+            let report = self.account_report(state, server, last_login).after_login(state, undisputed_login);
             AccountReport { block: report.block.map(described), ..report }
         };
         // A name that has logged in does not count as unknown, and gets a more precise explanation than "accounts may
@@ -98,11 +104,12 @@ impl Api {
             return Err(Unresolved::Nobody { similar });
         }
         let bases = self.bases(&asked, keys);
-        if let Account::Hidden { block } = &mut account {
-            *block = bases
-                .iter()
-                .find_map(|basis| self.block_report(self.judge(basis, last_login)?.block()?))
-                .map(described);
+        let configured_block = self.block_without_bypass(&bases).map(described);
+        let is_bypassed = self.is_bypassed();
+        if let Account::Hidden { block } = &mut account
+            && !is_bypassed
+        {
+            block.clone_from(&configured_block);
         }
         let next_try = |cached: &CachedAttempt| self.next_try(cached, &bases, last_login);
         let mut merged = merge_explain::merged(first, keys.first().map_or(0, NameKey::short), &answers, now, next_try);
@@ -133,11 +140,11 @@ impl Api {
         if has_overflowed && shadow_listeners(&self.settings.load().config).next().is_some() {
             diagnosis = diagnosis.with_lost_repeats();
         }
-        let got_in = merge_explain::last_login(&answers.views, right_password_at);
+        if is_bypassed {
+            diagnosis = diagnosis.during_bypass(configured_block);
+        }
         merged.last_login_seconds_ago = got_in.map(|age| age.as_secs());
-        if let Some((obstacle, age)) = last_obstacle
-            && got_in.is_none_or(|login| age < login)
-        {
+        if let Some((obstacle, age)) = last_obstacle {
             diagnosis = diagnosis.after_answer(obstacle, age);
         }
         if spray_refusal.is_some_and(is_latest) {
@@ -165,9 +172,7 @@ impl Api {
         let right_password_at = found.right_password_at(&[short.0]);
         let hash = short.to_string();
         let mut devices: Vec<Offender> = found.devices.into_iter().filter(|device| device.short_hash == hash).collect();
-        // A device's bind name may be truncated or escaped, and then no longer hashes to the same key.
-        let is_whole = |name: &&String| self.shared.gate.cache().hasher().name_key(name.as_bytes()).short() == short.0;
-        if let Some(name) = devices.iter().map(|device| &device.name).find(is_whole) {
+        if let Some(name) = self.whole_name(&devices) {
             let subject = match self.subject(&Pasted::new(name)).await {
                 Ok(Subject { mut names, person: person @ Some(_), account, fit: Fit::Exact, search }) => {
                     names.extend((!names.contains(name)).then(|| name.clone()));
@@ -206,7 +211,9 @@ impl Api {
         let (coverage, history) = (found.coverage, History::default());
         let failures = Failures { devices, remembered: remembered(&merged), last_login: None, coverage, history };
         let account = accounts::without_state(&self.directory_lookup(), Account::Nameless);
-        Ok(concluded(merged, &name, &Diagnosis::of(&account, &failures), &failures, &[]))
+        let diagnosis = Diagnosis::of(&account, &failures);
+        let diagnosis = if self.is_bypassed() { diagnosis.during_bypass(None) } else { diagnosis };
+        Ok(concluded(merged, &name, &diagnosis, &failures, &[]))
     }
 
     pub(crate) async fn locked_now(&self) -> LockedAccounts {
@@ -234,8 +241,10 @@ impl Api {
             let mut account = self.account_report(&state, &upstream, last_login);
             if let Some(block) = &mut account.block {
                 hints::describe_block(block, &self.settings.load(), Some(&person), &person.dn);
+                block.put_busiest_first(&failures.devices);
             }
-            let evidence = Account::Read { reports: vec![account.clone()], unread: others.clone() };
+            let evidence =
+                Account::Read { reports: vec![account.clone()], unread: others.clone(), standbys: Vec::new() };
             let diagnosis = Diagnosis::of(&evidence, &failures);
             let (finding, sentence, cause) =
                 (diagnosis.finding(), diagnosis.sentence(person.name()), diagnosis.cause());
@@ -246,6 +255,27 @@ impl Api {
             truncated,
             truncated_by: cut_by.map(|limit| limit.to_string()),
             ..LockedAccounts::default()
+        }
+    }
+
+    /// Returns a bind name of these devices. One that was hidden, truncated, or escaped no longer has its short hash.
+    pub(super) fn whole_name<'d>(&self, devices: &'d [Offender]) -> Option<&'d String> {
+        let short_hash = |name: &str| ShortHash(self.shared.gate.cache().hasher().name_key(name.as_bytes()).short());
+        devices.iter().find(|device| short_hash(&device.name).to_string() == device.short_hash).map(|it| &it.name)
+    }
+
+    /// Marks the devices that have not failed since the last flush, or the last password change through a member.
+    fn mark_cleared(&self, devices: &mut [Offender], Sought { keys, id }: &Sought, cached: Option<&bind::Explanation>) {
+        let (cache, now) = (self.shared.gate.cache(), self.shared.gate.time().now());
+        let records = keys.iter().copied().map(RecordKey::Name).chain(id.map(RecordKey::Account));
+        let purges = records.filter_map(|key| cache.record_purged_at(key, &cache.record(key)));
+        let Some(cleared) = purges.chain(cache.shards().flushed_all().tick()).max() else { return };
+        let live = cached.into_iter().flat_map(|cached| &cached.entries).filter(|entry| !entry.remaining.is_zero());
+        let still_cached = live.fold(PasswordCounter::NONE, |all, entry| all.and(PasswordCounter::one(&entry.digest)));
+        for device in devices {
+            // A purge is dated ahead, so the time alone would miss a bind that came just after it.
+            device.is_cleared = Duration::from_millis(device.last_seen_milliseconds_ago) > now.since(cleared)
+                && !still_cached.overlaps(device.wrong_password_bits);
         }
     }
 
@@ -260,7 +290,7 @@ impl Api {
         passwords
     }
 
-    fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
+    pub(super) fn cached(&self, query: NameQuery<'_>) -> Option<bind::Explanation> {
         self.shared.gate.cache().explain(query, self.shared.gate.time().now())
     }
 
@@ -308,7 +338,7 @@ impl Api {
 
     /// Collects the hashes of an account's names. Those under the current hashing key come first, because only
     /// [`MAX_KEYS`] are looked up.
-    fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
+    pub(super) fn sought(&self, names: &[String], id: Option<AccountId>) -> Sought {
         let gate = &self.shared.gate;
         let keys: Vec<NameKeys> = names.iter().map(|name| gate.cache().hasher().name_keys(name.as_bytes())).collect();
         let record = id.map(|id| gate.cache().record(RecordKey::Account(id))).unwrap_or_default();
@@ -327,13 +357,14 @@ fn remembered(explanation: &Explanation) -> Vec<WrongPassword> {
     entries.map(WrongPassword::from).collect()
 }
 
-/// Returns the prefix for an answer about a user whose name differs from the one that was asked for.
+/// Returns the question, without its question mark, that precedes an answer about a user whose name differs from the one
+/// that was asked for.
 fn suggestion(who: &Pasted, subject: &Subject) -> Option<String> {
     if subject.fit != Fit::Partial {
         return None;
     }
     let other = subject.person.as_ref().map(Person::to_string).or_else(|| subject.names.first().cloned())?;
-    Some(format!("No user has the name {}. Did you mean {}?", shortened(&who.name), shortened(&other)))
+    Some(format!("No user has the name {}. Did you mean {}", shortened(&who.name), shortened(&other)))
 }
 
 /// Adds the diagnosis to the members' merged cache state.

@@ -335,6 +335,7 @@ impl<'a> Sum<'a> {
             password_bits: self.tally.passwords,
             wrong_password_bits: wrong_passwords,
             is_in_shadow: false,
+            is_cleared: false,
             only_throttled: false,
             caused_lock: false,
             overcount: self.overcount.saturating_add(elsewhere),

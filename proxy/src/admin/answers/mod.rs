@@ -29,6 +29,7 @@ use crate::upstream::removed_servers;
 use crate::worker::Shared;
 use crate::worker::settings::Settings;
 
+mod accents;
 mod accounts;
 pub mod bind_counts;
 mod block;
@@ -58,6 +59,7 @@ mod several;
 mod soft_lockout;
 mod sprays;
 mod subject;
+mod throttled_accounts;
 mod upstreams;
 mod users;
 

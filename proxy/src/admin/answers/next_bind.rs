@@ -43,6 +43,10 @@ pub(super) fn shadow_listeners(config: &Config) -> impl Iterator<Item = &str> {
     in_shadow.map(|listener| listener.name.as_str())
 }
 
+fn has_enforcing_listener(config: &Config) -> bool {
+    config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce))
+}
+
 impl Api {
     pub(super) fn basis_of_account(&self, state: &AccountState, server: &str) -> Basis {
         self.basis(Found::Account(state.clone()), server, RecordKey::Account(state.account))
@@ -53,7 +57,7 @@ impl Api {
     /// name keeps the record of the account that it last belonged to.
     pub(super) fn bases(&self, asked: &[Asked], names: &[NameKey]) -> Vec<Basis> {
         let mut bases = Vec::new();
-        for Asked { upstream, state, is_next: _ } in asked.iter().filter(|asked| asked.is_next) {
+        for Asked { upstream, state, .. } in asked.iter().filter(|asked| asked.is_next) {
             let found = match state {
                 Ok(state) => {
                     bases.push(self.basis_of_account(state, upstream));
@@ -89,11 +93,20 @@ impl Api {
         Basis { read, record_key, record: self.shared.gate.cache().record(record_key) }
     }
 
-    /// Returns `None` if all listeners are in shadow mode, where nothing is refused.
+    /// Returns `None` during a bypass, and if all listeners are in shadow mode, because nothing is rejected then.
     pub(super) fn judge<'a>(&self, basis: &'a Basis, last_login: Option<Duration>) -> Option<AccountView<'a>> {
+        self.judge_without_bypass(basis, last_login).filter(|_| !self.is_bypassed())
+    }
+
+    /// Returns the block that applies unless a bypass suspends it.
+    pub(super) fn block_without_bypass(&self, bases: &[Basis]) -> Option<BlockReport> {
+        bases.iter().find_map(|basis| self.block_report(self.judge_without_bypass(basis, None)?.block()?))
+    }
+
+    fn judge_without_bypass<'a>(&self, basis: &'a Basis, last_login: Option<Duration>) -> Option<AccountView<'a>> {
         let (settings, gate) = (self.settings.load(), &self.shared.gate);
         let soft_lockout = settings.config.soft_lockout.as_ref();
-        self.is_enforcing().then(|| AccountView {
+        has_enforcing_listener(&settings.config).then(|| AccountView {
             read: &basis.read,
             record: &basis.record,
             reserve: soft_lockout.map(|soft_lockout| soft_lockout.reserve),
@@ -168,9 +181,7 @@ impl Api {
     }
 
     pub(super) fn is_enforcing(&self) -> bool {
-        let config = &self.settings.load().config;
-        !self.is_bypassed()
-            && config.listeners.iter().any(|listener| listener.mode(&config.cache) == Some(CacheMode::Enforce))
+        !self.is_bypassed() && has_enforcing_listener(&self.settings.load().config)
     }
 
     fn refuses_sprays(&self, last_login: Option<Duration>) -> bool {

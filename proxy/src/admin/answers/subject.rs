@@ -8,6 +8,7 @@ use bindproxy_core::store::NameQuery;
 use bindproxy_help_desk::api::{Person, Unresolved};
 
 use super::Api;
+use super::accents::people_with_accents;
 use super::directory_lookup::{DirectoryLookup, Matches};
 use super::name_search::NameSearch;
 use super::pasted::{Pasted, folded};
@@ -81,11 +82,13 @@ impl Api {
         }
         let Listed { people, truncated } = self.people_in(&lookup, &lists).await;
         let people = each_once(people.into_iter().chain(user));
-        match subject.fit {
+        match subject.fit.clone() {
             // If the text as a whole matches nothing, even a single match of one of its words is only suggested.
             // `amoreau dlnid` is a list with a typo, and `Bob Miller` is not the account `bob`, but the two cases
             // cannot be told apart.
-            Fit::Literal { .. } if !people.is_empty() => Err(suggested(people, truncated)),
+            Fit::Literal { similar } if !people.is_empty() => {
+                Err(suggested(each_once(similar.into_iter().chain(people)), truncated))
+            }
             Fit::Exact | Fit::Partial if people.len() > 1 => Err(several(people, truncated)),
             Fit::Exact | Fit::Partial | Fit::Literal { .. } => Ok(subject),
         }
@@ -132,7 +135,11 @@ impl Api {
         match (&with_login[..], &failed[..]) {
             _ if is_cached || failed.iter().any(|name| folded(name) == part) => named(literal, Fit::Exact),
             ([name], _) => named(vec![(*name).clone()], Fit::Exact),
-            ([], []) => named(literal, Fit::Literal { similar: Vec::new() }),
+            ([], []) => {
+                let mut similar = if may_suggest { people_with_accents(lookup, who).await } else { Vec::new() };
+                similar.truncate(MAX_SIMILAR);
+                named(literal, Fit::Literal { similar })
+            }
             ([], [name]) => named(vec![name.clone()], Fit::Partial),
             _ => self.among_failed(failed, &part),
         }

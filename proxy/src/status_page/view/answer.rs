@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bindproxy_help_desk::api::{Explanation, Finding, Person};
+use bindproxy_help_desk::api::{Explanation, Finding, Offender, Person};
 use bindproxy_help_desk::words::NOT_THE_CAUSE;
 use maud::{Html, html};
 
@@ -107,12 +107,14 @@ pub(super) fn answer(explanation: &Explanation, visitor: &Visitor, now: Duration
 
 fn heading(Explanation { headline, sentence, .. }: &Explanation) -> Html {
     let parts = headline.as_ref().and_then(|headline| Some((headline, sentence.strip_prefix(headline)?)));
-    html! {
-        @match parts {
-            Some((headline, rest)) => { h1 id="a" { (headline) "." } p { "The block lasts" (rest) } }
-            None => h1 id="a" { (sentence) },
-        }
-    }
+    let Some((headline, rest)) = parts else { return html! { h1 id="a" { (sentence) } } };
+    let (mark, rest) = match rest.split_once(' ') {
+        Some((mark @ ("." | "?"), rest)) => (mark, rest.to_owned()),
+        Some((":", rest)) => (".", words::capitalised(rest)),
+        // Only the headline of a block ends within a clause, before its duration.
+        _ => (".", format!("The block lasts{rest}")),
+    };
+    html! { h1 id="a" { (headline) (mark) } p { (rest) } }
 }
 
 fn who(person: &Person) -> Html {
@@ -129,15 +131,16 @@ fn who(person: &Person) -> Html {
 /// Renders what the directories report about the account, as far as it explains the summary sentence above.
 fn account(explanation: &Explanation, now: Duration) -> Html {
     let accounts = || explanation.directories.iter().filter_map(|directory| directory.account.as_ref());
-    let is_rejected = explanation
-        .devices
-        .iter()
-        .any(|device| !device.is_in_shadow && device.certainly_suppressed() > device.throttled);
+    let was_rejected = |device: &Offender| !device.is_in_shadow && device.certainly_suppressed() > device.throttled;
+    let is_rejected = explanation.devices.iter().any(|device| was_rejected(device) && !device.is_cleared)
+        && explanation.entries.iter().any(|entry| entry.would_answer);
     let changed = accounts().filter_map(|account| account.password_changed.as_deref()).max();
-    let is_locked = accounts().any(|account| account.locked);
+    let mut in_use = explanation.directories.iter().filter(|directory| !directory.standby);
+    let is_locked = in_use.any(|directory| directory.account.as_ref().is_some_and(|account| account.locked));
+    let is_locked_nowhere = explanation.can_log_in == Some(true) && !accounts().any(|account| account.locked);
     html! {
         p {
-            @if explanation.can_log_in == Some(true) { "The account is not locked. " }
+            @if is_locked_nowhere { "The account is not locked. " }
             @if explanation.finding == Finding::Blocked { "bindproxy rejects even the correct password, because it cannot distinguish the user from an attacker. " }
             @if let Some(changed) = changed.and_then(|changed| words::distance(changed, now)) {
                 "The password was changed " (changed) ". "

@@ -50,12 +50,13 @@ pub(super) fn card(origin: &Origin<'_>) -> Html {
     let (device, earlier) = (origin.total(), origin.addresses().iter().skip(1).count() as u64);
     let is_persistent = origin.repeats() || origin.guesses();
     let has_ended = device.last_seen_seconds_ago > ACTIVE_FOR.as_secs();
-    let habit = habit(origin);
+    let habit = habit(origin).filter(|_| origin.guesses() || !device.is_cleared);
+    let is_past = has_ended || (device.is_cleared && habit.is_none());
     html! {
-        div.device.calm[has_ended || (!is_persistent && habit.is_none())] {
+        div.device.calm[is_past || (!is_persistent && habit.is_none())] {
             h3 {
                 @if !is_persistent { "A login came " } @else if origin.guesses() { "Attempts came " }
-                @else if has_ended { "A device connected " } @else { "A device connects " }
+                @else if is_past { "A device connected " } @else { "A device connects " }
                 @if device.source_name.is_some() { "through " } @else { "from " } (place(origin)) " "
                 @if has_ended && is_persistent { span.tag.good { "no longer active" } }
                 @else if let Some(habit) = habit.filter(|_| !has_ended) { span.tag.warn { (habit) } }

@@ -17,6 +17,11 @@ pub(in crate::status_page) fn search(name: Option<&str>) -> Html {
     }
 }
 
+/// The main heading of a page whose purpose is obvious to the eye. Screen readers and the skip link need one.
+pub(in crate::status_page) fn unseen_heading(title: &str) -> Html {
+    html! { h1.unseen id="answer" { (title) } }
+}
+
 /// The people who match what was typed.
 pub(in crate::status_page) fn choice(name: &str, people: &People) -> Html {
     html! {

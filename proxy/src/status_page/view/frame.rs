@@ -1,8 +1,10 @@
 //! The frame of every page: head, header and footer.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bindproxy_help_desk::words::rfc3339;
+use bindproxy_help_desk::words::{exact_length, minute_of, rfc3339};
 use maud::{DOCTYPE, Html, html};
 
 use crate::status_page::visitor::Visitor;
@@ -23,6 +25,8 @@ pub(in crate::status_page) struct Frame {
     /// The name of the cluster, if there is one.
     pub cluster: Option<String>,
     pub logins: Logins,
+    /// The time until `bindproxy bypass` ends, if one is active.
+    pub bypass: Option<Duration>,
     /// In seconds since 1970.
     pub now: i64,
 }
@@ -38,7 +42,7 @@ pub(in crate::status_page) enum Logins {
 
 impl Frame {
     pub(in crate::status_page) fn around(&self, title: &str, visitor: Option<&Visitor>, contents: &Html) -> Html {
-        let Self { cluster, logins, now } = self;
+        let Self { cluster, logins, bypass, now } = self;
         let cluster = cluster.as_deref();
         let body = html! {
             a.skip href="#answer" { "Skip to the answer" }
@@ -51,6 +55,8 @@ impl Frame {
                 }
             }
             main.wrap {
+                // Before the sign-in, the notice would tell an attacker when guessing is not limited.
+                @if let Some(remaining) = bypass.filter(|_| visitor.is_some()) { (bypass_notice(remaining, *now)) }
                 (contents)
                 footer {
                     span { "As of " (readable(*now)) }
@@ -84,6 +90,16 @@ pub(in crate::status_page) fn document(title: &str, body: &Html) -> Html {
 /// Writes a time as in `2026-12-17 14:08:21 UTC`.
 fn readable(unix_seconds: i64) -> String {
     rfc3339(unix_seconds).replace('T', " ").replace('Z', " UTC")
+}
+
+fn bypass_notice(remaining: Duration, now: i64) -> Html {
+    let until = minute_of(&rfc3339(now.saturating_add_unsigned(remaining.as_secs())));
+    html! {
+        p.error role="status" {
+            b { "The protection is bypassed for " (exact_length(remaining.as_secs().max(1))) ", until " (until) "." }
+            " bindproxy forwards every password, so old passwords and guesses can lock accounts."
+        }
+    }
 }
 
 fn session(visitor: &Visitor, logins: Logins) -> Html {

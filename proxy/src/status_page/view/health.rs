@@ -1,5 +1,6 @@
 //! Shows whether logins work for all users, and whether an old password can lock an account.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bindproxy_help_desk::api::{ClusterReport, Report, ShadowReport, SprayReport, StatusReport, UpstreamReport};
@@ -70,17 +71,21 @@ fn directory(upstream: &UpstreamReport) -> Html {
 fn proxies(cluster: &ClusterReport) -> Html {
     let is_missing = |name: &str| cluster.missing.iter().any(|missing| missing.name == name);
     let others = cluster.members.iter().filter(|member| member.state != MemberState::Left && !is_missing(&member.name));
-    let (alive, all): (Vec<_>, usize) = (
-        others.clone().filter(|member| member.state == MemberState::Alive).map(|member| &*member.name).collect(),
-        others.count() + cluster.missing.len() + 1,
-    );
-    let names = std::iter::once(&*cluster.node).chain(alive.iter().copied()).collect::<Vec<_>>().join(", ");
-    let are_all_alive = alive.len() + 1 == all;
+    let (alive, suspect): (Vec<_>, Vec<_>) = others.partition(|member| member.state == MemberState::Alive);
+    let connected: Vec<&str> = std::iter::once(&*cluster.node).chain(alive.iter().map(|it| &*it.name)).collect();
+    let absent: BTreeSet<&str> =
+        suspect.iter().map(|it| &*it.name).chain(cluster.missing.iter().map(|it| &*it.name)).collect();
     html! {
         li {
             span { "Proxies" }
-            span.soft { (names) @if are_all_alive && all > 1 { " are connected" } }
-            span class=(if are_all_alive { "tag good" } else { "tag bad" }) { (alive.len() + 1) " of " (all) }
+            span.soft {
+                (connected.join(", "))
+                @if !absent.is_empty() { "; not connected: " (Vec::from_iter(absent.iter().copied()).join(", ")) }
+                @else if connected.len() > 1 { " are connected" }
+            }
+            span class=(if absent.is_empty() { "tag good" } else { "tag bad" }) {
+                (connected.len()) " of " (connected.len() + absent.len())
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
-//! The users whose accounts the directory has locked, or for whom the proxies have blocked a source.
+//! The users whose accounts the directory has locked, or whom the proxies block or throttle.
 
-use bindproxy_help_desk::api::{BlockedAccount, LockedAccount, LockedAccounts};
+use bindproxy_help_desk::api::{BlockedAccount, LockedAccount, LockedAccounts, ThrottledAccount};
 use bindproxy_help_desk::words::locks_may_be_missing;
 use maud::{Html, html};
 
@@ -12,16 +12,14 @@ use crate::status_page::words;
 const MAX_SOURCES_PER_ROW: usize = 3;
 
 pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Html {
-    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, more_blocked, unlisted_blocked: _ } =
-        locked;
-    let only_blocked = blocked.iter().filter(|one| accounts.iter().all(|other| other.person.dn != one.person.dn));
-    let people = accounts.len() + only_blocked.count();
+    let LockedAccounts { accounts, truncated, truncated_by, error, blocked, throttled, .. } = locked;
+    let people = locked.people();
     html! {
         section.card aria-labelledby="l" {
             div.head {
                 h2 id="l" { (title) }
                 @if people > 0 {
-                    span { (words::counted(people as u64, "person")) @if *truncated || *more_blocked { " or more" } }
+                    span { (words::counted(people as u64, "person")) @if locked.may_lack_people() { " or more" } }
                 }
             }
             @if people > 0 {
@@ -29,6 +27,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Htm
                     thead { tr { th { "User" } th { "Cause" } th { "Access returns" } } }
                     tbody {
                         @for account in blocked { (blocked_row(account)) }
+                        @for account in throttled { (throttled_row(account)) }
                         @for account in accounts { (row(account)) }
                     }
                 }
@@ -40,6 +39,7 @@ pub(in crate::status_page) fn table(locked: &LockedAccounts, title: &str) -> Htm
             }
             @if *truncated { p.soft { (locks_may_be_missing(truncated_by.as_deref())) } }
             @if let Some(sentence) = locked.missing_blocks() { p { (sentence) } }
+            @if let Some(sentence) = locked.missing_throttled() { p { (sentence) } }
         }
     }
 }
@@ -52,6 +52,19 @@ fn blocked_row(BlockedAccount { person, block, sentence: _ }: &BlockedAccount) -
             td data-l="Access returns" {
                 "in " (words::length(block.remaining_seconds)) small { "or with a new password" }
             }
+        }
+    }
+}
+
+fn throttled_row(ThrottledAccount { person, known_good_works, sentence: _ }: &ThrottledAccount) -> Html {
+    html! {
+        tr {
+            td { (with_login(person)) }
+            td {
+                "Throttled to prevent a lockout"
+                small { @if *known_good_works { "The password used for the last login still works" } @else { "No password works" } }
+            }
+            td data-l="Access returns" { "unknown" small { "look up the user for the steps" } }
         }
     }
 }

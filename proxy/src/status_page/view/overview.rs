@@ -13,6 +13,7 @@ use crate::status_page::words::shortened;
 
 /// The maximum number of users on this page. Another page lists all of them.
 const MAX_OVERVIEW_PEOPLE: usize = 5;
+const FIRST_TITLE: &str = "Who cannot log in?";
 
 pub(in crate::status_page) struct Overview<'a> {
     /// The name to look up; empty on the first visit.
@@ -40,13 +41,14 @@ impl Overview<'_> {
             Some(Err(_)) | None => ["Who is locked out now?", "Which accounts receive old passwords or guesses?"],
         };
         let (mut title, mut found) = match &explained {
-            None => ("Who cannot log in?".to_owned(), html! {}),
+            None => (FIRST_TITLE.to_owned(), forms::unseen_heading(FIRST_TITLE)),
             Some(Ok(explanation)) => {
                 let is_own =
                     |device: &Offender| explanation.devices.iter().any(|own| own.short_hash == device.short_hash);
                 offenders.offenders.retain(|device| !is_own(device));
                 if let Some(person) = &explanation.person {
                     locked.accounts.retain(|account| account.person.dn != person.dn);
+                    locked.throttled.retain(|account| account.person.dn != person.dn);
                     let listed = locked.blocked.extract_if(.., |account| account.person.dn == person.dn).count();
                     if listed == 0 && explanation.block.is_some() && locked.unlisted_blocked > 0 {
                         locked.unlisted_blocked -= 1;

@@ -43,11 +43,12 @@ fn row(entry: &ExplainedEntry) -> Html {
 }
 
 fn directory_row(directory: &DirectoryReport, now: Duration) -> Html {
-    let DirectoryReport { upstream, account, error } = directory;
+    let DirectoryReport { upstream, standby, account, error } = directory;
     html! {
         li {
             span { (upstream) }
             span.soft {
+                @if *standby { "not in use, " }
                 @if let Some(error) = error { (error) }
                 @if let Some(account) = account {
                     @if account.failures_hidden { "failure count unknown" } @else {

@@ -89,6 +89,7 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
         finding: diagnosis.finding(),
         can_log_in: diagnosis.can_log_in(),
         sentence: diagnosis.sentence(&name),
+        headline: diagnosis.headline(&name),
         next_steps: diagnosis.next_steps(&name, &[]),
         unlock_command: diagnosis.unlock_command(),
         person: Some(person),
@@ -96,7 +97,12 @@ fn explanation(person: Person, account: AccountReport, devices: Vec<Offender>) -
         entries: vec![entry],
         next: "the cache rejects 1 incorrect password; every other password is forwarded to the directory".to_owned(),
         devices: diagnosis.devices(),
-        directories: vec![DirectoryReport { upstream: "dc1".to_owned(), account: Some(account), error: None }],
+        directories: vec![DirectoryReport {
+            upstream: "dc1".to_owned(),
+            standby: false,
+            account: Some(account),
+            error: None,
+        }],
         ..Explanation::default()
     }
 }
@@ -247,7 +253,7 @@ fn shown_beside(
         session: Some(crate::spent_tokens::Token { id: 1, ends: 1 }),
     };
     let (title, contents) = overview.page(&visitor);
-    let frame = Frame { cluster: Some("mail/corp".to_owned()), logins: Logins::Work, now: 1_797_516_501 };
+    let frame = Frame { cluster: Some("mail/corp".to_owned()), logins: Logins::Work, bypass: None, now: 1_797_516_501 };
     let html = frame.around(&title, Some(&visitor), &contents).into_string();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/status-page");
     std::fs::create_dir_all(&folder).unwrap();
@@ -398,7 +404,12 @@ fn untrusted_text_is_escaped_in_html() {
     };
     let mut explained = explanation(person.clone(), account(None), vec![device]);
     explained.entries.iter_mut().for_each(|entry| entry.diagnostic = evil());
-    explained.directories.push(DirectoryReport { upstream: evil(), account: None, error: Some(evil()) });
+    explained.directories.push(DirectoryReport {
+        upstream: evil(),
+        standby: false,
+        account: None,
+        error: Some(evil()),
+    });
     explained.missing.push(evil());
     explained.next = evil();
     explained.next_steps.push(format!("Check {EVIL}: grep {EVIL}"));
@@ -409,4 +420,16 @@ fn untrusted_text_is_escaped_in_html() {
     assert!(!html.contains("<script") && !html.contains("\"'&"));
     let several = Unresolved::Several(People { people: vec![person], truncated: true, suggested: false });
     assert!(!shown("evil.html", EVIL, Some(Err(several))).contains("<script"));
+}
+
+#[test]
+fn every_overview_has_one_main_heading_and_it_is_short() {
+    let throttled = AccountReport { throttled: Some(Throttled::Repeated), ..account(None) };
+    let alice = explanation(person("amoreau", "Alice Moreau"), throttled, Vec::new());
+    for (html, heading) in [
+        (shown("first.html", "", None), ">Who cannot log in?</h1>"),
+        (shown("two-attempts.html", "alice", Some(Ok(alice))), ">Alice Moreau may need two attempts.</h1><p>After "),
+    ] {
+        assert!(html.matches("<h1").count() == 1 && html.contains(heading), "{html}");
+    }
 }

@@ -165,7 +165,7 @@ impl World {
                 let report = AccountReport::of(&state, protection);
                 // Use this server's report for all servers. Reports from the other servers could only add obstacles to
                 // a login.
-                Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new() }
+                Account::Read { reports: vec![report; self.plan.lags.len()], unread: Vec::new(), standbys: Vec::new() }
             }
         };
         let whole_run = Coverage::Exact(now.since(START));
