@@ -63,7 +63,7 @@ impl Browser {
 
     /// The text that the page shows, without what its style hides.
     pub fn text(&self) -> String {
-        let text = send(self.driver, "GET", &format!("{}/text", self.body()), &Value::Null);
+        let text = send(self.driver, "GET", &format!("{}/text", self.element("body")), &Value::Null);
         text.as_str().expect("text").to_owned()
     }
 
@@ -141,13 +141,19 @@ impl Browser {
 
     /// The colour behind the page.
     pub fn background(&self) -> Value {
-        send(self.driver, "GET", &format!("{}/css/background-color", self.body()), &Value::Null)
+        send(self.driver, "GET", &format!("{}/css/background-color", self.element("body")), &Value::Null)
     }
 
-    /// The path of the body element.
-    fn body(&self) -> String {
-        let body = self.post("/element", &json!({"using": "css selector", "value": "body"}));
-        let id = body.as_object().and_then(|element| element.values().next()).and_then(Value::as_str).expect("a body");
+    /// The height in pixels of the first element that matches a CSS selector.
+    pub fn height_of(&self, selector: &str) -> f64 {
+        let rectangle = send(self.driver, "GET", &format!("{}/rect", self.element(selector)), &Value::Null);
+        rectangle["height"].as_f64().expect("a height")
+    }
+
+    /// The path of the first element that matches a CSS selector.
+    fn element(&self, selector: &str) -> String {
+        let found = self.post("/element", &json!({"using": "css selector", "value": selector}));
+        let id = found.as_object().and_then(|element| element.values().next()).and_then(Value::as_str).expect(selector);
         format!("{}/element/{id}", self.session)
     }
 

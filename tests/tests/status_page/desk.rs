@@ -44,10 +44,10 @@ impl Desk {
         self.browser.text()
     }
 
-    /// Asserts that the page shows all of `shown`, and nothing of `hidden`.
+    /// Asserts that the page shows all of `shown`, and nothing of `hidden`. A sentence may continue below its heading.
     #[track_caller]
     pub(crate) fn assert_shows(&self, shown: &[&str], hidden: &[&str]) {
-        let text = self.browser.text();
+        let text = self.browser.text().replace('\n', " ");
         assert!(shown.iter().all(|words| text.contains(words)), "not all of {shown:?} in\n{text}");
         assert!(!hidden.iter().any(|words| text.contains(words)), "some of {hidden:?} in\n{text}");
     }

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking, in its helpers too")]
 
+mod answers;
 mod blocks;
 mod desk;
 mod devices;
@@ -9,6 +10,7 @@ mod elsewhere;
 mod hanging;
 mod keyboard;
 mod names;
+mod phone;
 mod rights;
 mod samba;
 mod sessions;

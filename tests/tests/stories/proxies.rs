@@ -1,12 +1,14 @@
 //! The proxies of one scenario: a single one, or the members of a cluster on the loopback network.
 
+use std::process::Command;
+
 use bindproxy_tests::cluster::{Cluster, MemberConfig};
 use bindproxy_tests::lab::credentials::new_hash_key;
 use bindproxy_tests::ldap::Endpoint;
-use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy};
+use bindproxy_tests::proxy::{Configuration, PATIENT, Proxy, binary};
 use bindproxy_tests::scratch::Scratch;
 use bindproxy_tests::wait::{self, PATIENCE};
-use bindproxy_tests::{reading, scrape};
+use bindproxy_tests::{process, reading, scrape};
 use serde_json::json;
 
 use crate::directory::SERVICE_ACCOUNT_PASSWORD;
@@ -46,6 +48,10 @@ impl Proxies {
     pub(crate) fn flush(&self, member: usize, name: &str) {
         let answer = scrape::ask(self.member(member).admin_address(), "POST", "/api/v1/flush", &json!({"name": name}));
         assert_eq!(answer.as_ref().map(|(status, _)| *status), Some(200), "{answer:?}");
+    }
+
+    pub(crate) fn bypass(&self) {
+        process::run(Command::new(binary()).args(["bypass", "--admin", &self.member(0).admin_url()]));
     }
 
     /// Returns whether `bindproxy_lockout_safe` is 1 at every member.
@@ -106,7 +112,10 @@ fn configuration(
     files: &Scratch,
 ) -> Configuration {
     let password = files.write("reader.password", SERVICE_ACCOUNT_PASSWORD);
-    let upstream = |all: Configuration, (number, server)| all.upstream(&format!("server-{number}"), server, "");
+    let upstream = |all: Configuration, (number, server)| {
+        let priority = if setup.has_priorities { format!("priority: {number}") } else { String::new() };
+        all.upstream(&format!("server-{number}"), server, &priority)
+    };
     let mut configuration = (servers.iter().enumerate().fold(Configuration::default(), upstream))
         .section("upstreamPolicy", &format!("strategy: {}, {PATIENT}", setup.strategy))
         .section(

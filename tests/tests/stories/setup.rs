@@ -84,6 +84,8 @@ pub(crate) struct Setup {
     pub(crate) has_short_ttls: bool,
     pub(crate) is_in_shadow: bool,
     pub(crate) strategy: &'static str,
+    /// Whether each server is a standby for those before it.
+    pub(crate) has_priorities: bool,
     /// Whether the servers stand behind a balancer, so that the proxies know a single address.
     pub(crate) has_one_address: bool,
     /// Whether a bind waits only half a second for an account read that it can do without, as in production.
@@ -108,6 +110,7 @@ impl Setup {
             has_short_ttls: false,
             is_in_shadow: false,
             strategy: "RoundRobin",
+            has_priorities: false,
             has_one_address: false,
             keeps_read_limit: false,
         }

@@ -233,6 +233,7 @@ fn setup(random: &mut ChaCha8Rng, default: Policy, rights: &[Rights]) -> Setup {
         has_state_file: members == 1 && random.random_bool(0.3),
         has_short_ttls: random.random_bool(0.3),
         strategy: ["Priority", "RoundRobin", "Affinity"].choose(random).unwrap(),
+        has_priorities: false,
         has_one_address: false,
         is_in_shadow: false,
         keeps_read_limit: true,

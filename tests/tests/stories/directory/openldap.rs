@@ -101,3 +101,52 @@ impl Directory for Slapd {
         assert!(matches!(admin.ask(&unlock).code(), 0 | 16), "16 if it was not locked");
     }
 }
+
+/// The shared slapd, and a second one that gets each new account but none of its later changes.
+pub(crate) struct WithStandby(Slapd);
+
+impl WithStandby {
+    pub(crate) fn shared() -> &'static Self {
+        static SHARED: OnceLock<WithStandby> = OnceLock::new();
+        SHARED.get_or_init(|| Self(start(Settings::default())))
+    }
+}
+
+impl Directory for WithStandby {
+    fn kind(&self) -> Kind {
+        Kind::OpenLdap
+    }
+
+    fn servers(&self) -> Vec<Endpoint> {
+        vec![shared().endpoint(), self.0.endpoint()]
+    }
+
+    fn administrator(&self) -> (&'static str, &'static str) {
+        shared().administrator()
+    }
+
+    fn dn(&self, user: &str) -> String {
+        Slapd::dn(user)
+    }
+
+    fn set_default(&self, admin: &mut Connection, policy: Policy) {
+        shared().set_default(admin, policy);
+    }
+
+    fn add_user(&self, admin: &mut Connection, user: &str, password: &str, own: Option<Policy>) {
+        Directory::add_user(shared(), admin, user, password, own);
+        Directory::add_user(&self.0, &mut self.0.admin(), user, password, own);
+    }
+
+    fn entries(&self, user: &str) -> Vec<String> {
+        shared().entries(user)
+    }
+
+    fn counter(&self, admin: &mut Connection, dn: &str, policy: Policy) -> Counter {
+        shared().counter(admin, dn, policy)
+    }
+
+    fn unlock(&self, admin: &mut Connection, dn: &str) {
+        Directory::unlock(shared(), admin, dn);
+    }
+}

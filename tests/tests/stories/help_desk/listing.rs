@@ -9,6 +9,9 @@ use super::oracle::Bind;
 pub(super) struct Listing {
     is_locked: Option<bool>,
     is_blocked: Option<bool>,
+    is_throttled: Option<bool>,
+    /// True if the account is listed as throttled, and no password is said to work.
+    is_kept_out: bool,
 }
 
 impl Listing {
@@ -21,7 +24,21 @@ impl Listing {
         Self {
             is_locked: has("accounts", locked["truncated"] == true || locked["error"].is_string()),
             is_blocked: has("stopped", locked["unlistedStopped"].is_u64()),
+            is_throttled: has("heldBack", locked["moreHeldBack"] == true),
+            is_kept_out: (locked["heldBack"].as_array().into_iter().flatten())
+                .any(|row| is_own(row) && row["knownGoodWorks"] == false),
         }
+    }
+
+    /// The list can know of an account only if one of its binds was throttled, or spent the failure budget.
+    pub(super) fn judge_throttling(&self, explained: &Value, was_throttled: bool, gets_in: bool) -> Vec<String> {
+        let says_throttled = explained["finding"] == "heldBack"
+            && explained["sentence"].as_str().is_some_and(|it| it.contains("throttles every password"));
+        let checks = [
+            (self.is_kept_out && gets_in, "a user for whom no password is said to work logs in"),
+            (self.is_throttled == Some(false) && says_throttled && was_throttled, "the list lacks a throttled account"),
+        ];
+        checks.into_iter().filter(|(is_false, _)| *is_false).map(|(_, what)| what.to_owned()).collect()
     }
 
     pub(super) fn judge(&self, bind: &Bind, gets_in: bool, was_blocked: bool) -> Vec<String> {

@@ -1,6 +1,7 @@
 //! Scenarios in which the help desk runs `explain` and `report`, with and without shadow mode. The answers are compared
 //! with what has really happened, and with the result of the next bind.
 
+mod applications;
 mod blocks;
 mod listing;
 mod oracle;
@@ -82,11 +83,9 @@ impl Play {
                 (0..rounds).for_each(|_| drop(self.send(way, &former, together)));
             }
             Step::Guesses { way, count } => (0..count).for_each(|_| drop(self.send(way, &self.new_password(), 1))),
-            Step::FailElsewhere(times) => {
-                let mut direct = self.fixture.directory.servers()[0].connect();
-                (0..times).for_each(|_| assert_ne!(direct.bind(self.fixture.dn(), "elsewhere"), 0));
-                self.truth.has_failed_elsewhere = true;
-            }
+            Step::FailElsewhere(times) => self.fail_directly(0, times),
+            Step::FailAtStandby(times) => self.fail_directly(1, times),
+            Step::Bypass => self.fixture.proxies.bypass(),
             Step::Reset(place) => {
                 if self.fixture.reset(place, &self.next_password()) == 0 {
                     self.passwords.push(self.next_password());
@@ -109,6 +108,12 @@ impl Play {
             }
             Step::Ask { way, probe, is_late } => self.ask(way, probe, if is_late { STEADY } else { HEARD }),
         }
+    }
+
+    fn fail_directly(&mut self, server: usize, times: u32) {
+        let mut direct = self.fixture.directory.servers()[server].connect();
+        (0..times).for_each(|_| assert_ne!(direct.bind(self.fixture.dn(), "elsewhere"), 0));
+        self.truth.has_failed_elsewhere = true;
     }
 
     fn ask(&mut self, way: Way, probe: Probe, after: Duration) {
@@ -154,6 +159,7 @@ impl Play {
             found.extend(before.judge_forecast(&explained, &bind, gets_in, after == STEADY));
             found.extend(before.judge_first_sentence(&explained, &bind, gets_in, was_blocked));
             found.extend(listing.judge(&bind, gets_in, was_blocked));
+            found.extend(listing.judge_throttling(&explained, before.was_last_bind_throttled(), gets_in));
         }
         let at = self.fixture.tap.now();
         self.falsehoods.extend(found.into_iter().map(|what| format!("false at {at:.2}: {what}")));

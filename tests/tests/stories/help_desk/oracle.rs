@@ -88,6 +88,13 @@ impl Truth {
         self.refused().any(|bind| bind.was_forwarded && bind.password == password)
     }
 
+    /// Returns true if the proxy itself rejected the last bind, whose password the directory has never rejected.
+    pub(super) fn was_last_bind_throttled(&self) -> bool {
+        self.binds
+            .last()
+            .is_some_and(|it| it.code == 49 && !it.was_forwarded && !self.has_directory_refused(&it.password))
+    }
+
     /// Returns true if there were no more than two typos, one right password, and one device with an old password.
     fn is_only_the_user(&self) -> bool {
         let wrong = passwords(self.refused().filter(|bind| !bind.was_right));
@@ -189,6 +196,7 @@ impl Truth {
             check(first.contains("may need two attempts") && !gets_in, "the second attempt fails");
         }
         check(first.contains("cannot log in for now") && gets_in, "the user logs in");
+        check(sentence.contains("Shadow mode") && !self.setup.is_in_shadow, "there is no shadow mode");
         check(was_blocked && explained["stop"].is_null(), "the source is blocked");
         found
     }

@@ -28,6 +28,8 @@ pub(super) enum Step {
         count: usize,
     },
     FailElsewhere(u32),
+    FailAtStandby(u32),
+    Bypass,
     Reset(Place),
     Unlock,
     Flush(Way),
