@@ -87,6 +87,8 @@ run_in_shadow_mode() {
 
 add_soft_lockout() {
   open_page "$guide_page"
+  wait_until_reloaded bindproxy
+  run bindproxy 'Soft lockout preview'
   run bindproxy 'softLockout:'
   run bindproxy 'check --connect'
   run bindproxy 'login old-password'

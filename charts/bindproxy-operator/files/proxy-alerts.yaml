@@ -367,6 +367,18 @@ groups:
         check the AccountStateReadable and LockoutSafe conditions, which report any missing permission.
       runbook_url: $runbookBaseURL/BindProxyAccountsUnprotected.md
 
+  - alert: BindProxyPasswordGuessing
+    expr: sum by (namespace, bindproxy) (increase(bindproxy_guessing_lockouts_prevented_total{$selector}[1h])) > 0
+    for: 1m
+    labels:
+      severity: info
+    annotations:
+      summary: Passwords are being guessed through {{ $labels.namespace }}/{{ $labels.bindproxy }}
+      description: >-
+        In the last hour, soft lockout prevented {{ $value | humanize }} lockouts that different incorrect passwords would have caused. First: run `kubectl
+        bindproxy offenders`, and look for rows with many passwords.
+      runbook_url: $runbookBaseURL/BindProxyPasswordGuessing.md
+
   - alert: BindProxySourceStopped
     # hosts.for: 0s
     # hosts.per: series

@@ -19,4 +19,5 @@ spec:
   softLockout: {reserve: 2}
   monitoring: {podMonitor: {enabled: true, labels: {release: prometheus}}}
   audit: {output: {stdout: true}, operations: [Logins, Writes]}
-  statusPage: {enabled: true, login: {viewers: '(|(uid=hanna)(uid=jonas))'}}
+  statusPage: {enabled: true, login: {viewers: '(|(uid=hanna)(uid=jonas))', flushers: '(uid=hanna)'}}
+  spraying: {mode: Report}

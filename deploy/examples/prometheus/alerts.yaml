@@ -187,6 +187,15 @@ groups:
       summary: "Password guessing can lock accounts that use {{ $labels.instance }}"
       description: "First: run `bindproxy check --connect`, which explains what to change."
       runbook_url: https://github.com/bindproxy/bindproxy/blob/main/docs/runbooks/BindProxyAccountsUnprotected.md
+  - alert: BindproxyPasswordGuessing
+    expr: |-
+      sum by (job, instance) (increase(bindproxy_guessing_lockouts_prevented_total[1h])) > 0
+    for: 1m
+    labels: {severity: info}
+    annotations:
+      summary: "Passwords are being guessed through {{ $labels.instance }}"
+      description: "First: run `bindproxy offenders`, and look for rows with many passwords."
+      runbook_url: https://github.com/bindproxy/bindproxy/blob/main/docs/runbooks/BindProxyPasswordGuessing.md
   - alert: BindproxySourceStopped
     expr: |-
       (increase(bindproxy_binds_total{decision="source_stopped"}[1h])) > 0

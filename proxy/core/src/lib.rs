@@ -35,6 +35,8 @@
 //!   `account/default_policy.rs` decides which policy to assume.
 //! * **Suspect servers:** `store/trust.rs` detects a server that rejects the known-good passwords of many names.
 //!   `store/extra_tries.rs` uses a few extra attempts to determine whether this is an outage.
+//! * **The soft lockout preview:** `decision/flow/preview.rs` judges a bind a second time, and `stats/preview.rs` keeps
+//!   the results.
 //! * **Restarts:** `cluster/node/restore.rs` holds the facts from a state file until the member joins, and
 //!   `store/saved.rs` adjusts them to the member's current time.
 

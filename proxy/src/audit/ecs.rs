@@ -6,7 +6,10 @@ use bindproxy_help_desk::api::Person;
 use bindproxy_help_desk::words::rfc3339;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
+use super::event::{
+    Event, GUESSING, LOCKOUT_PREVENTED, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent,
+    guessers, milliseconds,
+};
 use crate::admin::answers::Flush;
 
 pub(super) const VERSION: &str = "8.11.0";
@@ -66,6 +69,15 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
                 "until": time(milliseconds(*until)),
                 "listener": news.listener,
             });
+            set_source(&mut value, reporter.place(news.source));
+            value
+        }
+        Event::LockoutPrevented { news, sources, at, until } => {
+            let mut value = alert(milliseconds(*at), LOCKOUT_PREVENTED, "failure", GUESSING);
+            let name = String::from_utf8_lossy(&news.name);
+            value["user"] = json!({ "name": login_of(&name), "id": name });
+            value["bindproxy"] =
+                json!({ "sources": guessers(sources), "until": time(milliseconds(*until)), "listener": news.listener });
             set_source(&mut value, reporter.place(news.source));
             value
         }

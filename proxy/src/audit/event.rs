@@ -7,11 +7,12 @@ use bindproxy_core::stats::Attempted;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_core::time::Tick;
-use bindproxy_help_desk::api::{LockedAccount, Person};
+use bindproxy_help_desk::api::{LockedAccount, Offender, Person};
+use serde_json::{Value, json};
 
 use crate::admin::answers::{BypassCommand, Flush};
 use crate::config::{Application, Config, Source};
-use crate::gate::NewBlock;
+use crate::gate::{NewBlock, NewPreventedLockout};
 
 /// An audit event. Its times are durations since 1970, unless their type belongs to a specific clock.
 #[derive(Clone, Debug)]
@@ -30,6 +31,13 @@ pub enum Event {
     /// `until`.
     Blocked {
         news: NewBlock,
+        at: Duration,
+        until: Duration,
+    },
+    /// Soft lockout has prevented a lockout, which would have lasted from `at` to `until`.
+    LockoutPrevented {
+        news: NewPreventedLockout,
+        sources: Vec<Offender>,
         at: Duration,
         until: Duration,
     },
@@ -59,6 +67,7 @@ impl Event {
             Self::Spraying { news: SprayEvent::Sprayed(_, listener), .. } => Some(listener),
             Self::Spraying { news: SprayEvent::Hit(hit), .. } => Some(&hit.listener),
             Self::Blocked { news, .. } => Some(&news.listener),
+            Self::LockoutPrevented { news, .. } => Some(&news.listener),
             Self::Locked { .. } | Self::Unlocked { .. } | Self::Flushed { .. } | Self::Bypass { .. } => None,
         }
     }
@@ -109,6 +118,21 @@ impl<'a> Reporter<'a> {
 
 pub(super) const SPRAYED: &str = "one password has failed for many accounts";
 pub(super) const SPRAY_HIT: &str = "a sprayed password was correct for this account; change the password";
+
+pub(super) const LOCKOUT_PREVENTED: &str = "lockout-prevented";
+pub(super) const GUESSING: &str = "different passwords would have locked this account, so soft lockout throttles them";
+
+/// Lists the sources of a prevented lockout, in the same form for both output schemas.
+pub(super) fn guessers(sources: &[Offender]) -> Value {
+    let source = |it: &Offender| {
+        let mut source = json!({ "address": it.source, "passwords": it.passwords });
+        if let Some(name) = &it.source_name {
+            source["name"] = json!(name);
+        }
+        source
+    };
+    sources.iter().map(source).collect()
+}
 
 pub(super) const SOURCE_BLOCKED: &str = "source-stopped";
 

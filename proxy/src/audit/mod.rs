@@ -29,7 +29,7 @@ use self::output::COMPLAIN_EVERY;
 use self::writer::WriterHandle;
 use crate::admin::answers::Api;
 use crate::config::{Audit, AuditFormat};
-use crate::gate::NewBlock;
+use crate::gate::{NewBlock, NewPreventedLockout};
 use crate::log_throttle::LogThrottle;
 use crate::metrics::AuditResult;
 use crate::worker::Shared;
@@ -41,6 +41,8 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 const LOCKS_EVERY: u32 = 60;
 /// The maximum number of devices that one reading of the table of devices reports. The rest wait for the next reading.
 const MAX_DEVICES: usize = 5_000;
+/// The maximum number of prevented lockouts that one reading reports, because the members are asked for their sources.
+const MAX_PREVENTED_LOCKOUTS: usize = 400;
 
 pub struct Auditor {
     pub shared: Arc<Shared>,
@@ -66,10 +68,13 @@ impl Auditor {
             let flushes = self.api.take_flushes();
             let bypasses = self.api.take_bypasses();
             let blocks = self.shared.gate.take_blocks();
+            let prevented =
+                self.shared.gate.take_prevented_lockouts(if is_last { usize::MAX } else { MAX_PREVENTED_LOCKOUTS });
             let settings = self.settings.load_full();
             if let Some(audit) = &settings.config.audit {
                 let mut events = self.attempts(audit, is_last);
                 events.extend(self.spraying());
+                events.extend(self.prevented(prevented).await);
                 events.extend(blocks.into_iter().map(|news| self.blocked(news)));
                 events.extend(flushes.into_iter().map(|flush| Event::Flushed { flush, at: self.now() }));
                 events.extend(bypasses.into_iter().map(|command| Event::Bypass { command, at: self.now() }));
@@ -117,6 +122,16 @@ impl Auditor {
             let (SprayEvent::Sprayed(Spray { last, .. }, _) | SprayEvent::Hit(Hit { last, .. })) = news;
             Event::Spraying { at: now.saturating_sub(tick.since(last)), news }
         })
+    }
+
+    async fn prevented(&self, lockouts: Vec<NewPreventedLockout>) -> Vec<Event> {
+        let sources = self.api.guessers(&lockouts).await;
+        let event = |(news, sources): (NewPreventedLockout, _)| {
+            let at = self.now().saturating_sub(self.shared.gate.time().now().since(news.at));
+            let until = at.saturating_add(news.lockout.until.since(news.at));
+            Event::LockoutPrevented { news, sources, at, until }
+        };
+        lockouts.into_iter().zip(sources).map(event).collect()
     }
 
     fn blocked(&self, news: NewBlock) -> Event {

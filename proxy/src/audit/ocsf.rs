@@ -5,7 +5,10 @@ use bindproxy_core::store::sprays::SprayEvent;
 use bindproxy_help_desk::api::Person;
 use serde_json::{Value, json};
 
-use super::event::{Event, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent, milliseconds};
+use super::event::{
+    Event, GUESSING, LOCKOUT_PREVENTED, Reporter, SOURCE_BLOCKED, SPRAY_HIT, SPRAYED, Shown, bypass_words, extent,
+    guessers, milliseconds,
+};
 use crate::admin::answers::Flush;
 
 pub(super) const AUTHENTICATION: u32 = 3002;
@@ -76,6 +79,18 @@ pub(super) fn line(event: &Event, reporter: &Reporter<'_>) -> Value {
             set(&mut value["unmapped"], "action", json!(SOURCE_BLOCKED));
             set(&mut value["unmapped"], "all_sources", json!(all_sources));
             set(&mut value["unmapped"], "guesses", json!(news.block.guesses));
+            set(&mut value["unmapped"], "until", json!(milliseconds(*until)));
+            value
+        }
+        Event::LockoutPrevented { news, sources, at, until } => {
+            let mut value = basis(AUTHENTICATION, LOGON, MEDIUM, FAILURE, milliseconds(*at), reporter);
+            let name = String::from_utf8_lossy(&news.name);
+            set(&mut value, "message", json!(GUESSING));
+            set(&mut value, "user", json!({ "name": login_of(&name), "uid": name }));
+            set_origin(&mut value, reporter.place(news.source));
+            set(&mut value, "service", json!({ "name": news.listener }));
+            set(&mut value["unmapped"], "action", json!(LOCKOUT_PREVENTED));
+            set(&mut value["unmapped"], "sources", guessers(sources));
             set(&mut value["unmapped"], "until", json!(milliseconds(*until)));
             value
         }

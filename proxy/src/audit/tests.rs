@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
+use bindproxy_core::decision::flow::PreventedLockout;
 use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::stats::Attempted;
 use bindproxy_core::store::Source;
 use bindproxy_core::store::sprays::{Hit, Spray, SprayEvent};
 use bindproxy_core::time::{ProcessTick, Tick};
-use bindproxy_help_desk::api::{LockedAccount, Person};
+use bindproxy_help_desk::api::{LockedAccount, Offender, Person};
 use elastic_common_schema::ecs as schema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -20,7 +21,7 @@ use super::{ecs, ocsf};
 use crate::admin::Requester;
 use crate::admin::answers::{BypassCommand, Flush};
 use crate::config;
-use crate::gate::NewBlock;
+use crate::gate::{NewBlock, NewPreventedLockout};
 
 const NOW: Duration = Duration::from_secs(1_797_516_360);
 
@@ -79,6 +80,19 @@ fn events() -> Vec<Event> {
         blocked(BlockedSources::Guessing(vec![mail_server]), mail_server),
         blocked(BlockedSources::All, Source::local()),
         Event::Bypass { command: BypassCommand { length: Duration::from_secs(3600), by: requester(None) }, at: NOW },
+        Event::LockoutPrevented {
+            news: NewPreventedLockout {
+                name: (*b"uid=alice,ou=people,dc=corp").into(),
+                key: bindproxy_core::store::NameKey([1; 16]),
+                source: mail_server,
+                listener: "ldap".to_owned(),
+                lockout: PreventedLockout { account: None, first_guess: Tick(90_000), until: Tick(1_900_000) },
+                at: Tick(100_000),
+            },
+            sources: vec![Offender { source: mail_server.to_string(), passwords: 6, ..Offender::default() }],
+            at: NOW,
+            until: NOW + Duration::from_secs(1800),
+        },
     ]
 }
 
@@ -150,8 +164,9 @@ fn every_kind_of_event_is_tested() {
         Event::Unlocked { .. } => 5,
         Event::Flushed { .. } => 6,
         Event::Bypass { .. } => 7,
+        Event::LockoutPrevented { .. } => 8,
     };
-    assert_eq!(events().iter().map(kind).collect::<BTreeSet<_>>(), (0..=7).collect());
+    assert_eq!(events().iter().map(kind).collect::<BTreeSet<_>>(), (0..=8).collect());
 }
 
 #[test]

@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 
 pub use self::account_lock::AccountGuard;
 pub use self::attempt::{Attempt, Lookup, Presented, Ticket, await_equal};
-pub use self::blocks::NewBlock;
+pub use self::blocks::{NewBlock, NewPreventedLockout};
 use self::failure_stats::FailureStats;
 pub use self::failure_stats::{Age, CountsId, Date, Extent, HandedOverCounts, MAX_EVENTS, Parcel, SavedCounts};
 pub use self::login_slots::{LoginSlots, SlotGuard, SlotRequest, await_slot};
@@ -59,6 +59,7 @@ pub struct Gate {
     login_slots: LoginSlots,
     sprays: SprayWatch,
     new_blocks: Mutex<Vec<NewBlock>>,
+    new_prevented_lockouts: Mutex<Vec<NewPreventedLockout>>,
     unknown_changes: Mutex<UnknownChanges>,
     unsaved: Unsaved,
     /// The time since which no hashing key has been removed: the start of the process, or the last removal.
@@ -84,6 +85,7 @@ impl Gate {
             login_slots: LoginSlots::default(),
             sprays: SprayWatch::new(metrics.spraying.clone()),
             new_blocks: Mutex::default(),
+            new_prevented_lockouts: Mutex::default(),
             unknown_changes: Mutex::default(),
             unsaved: Unsaved::default(),
             has_all_keys_since: Mutex::new(clock.now()),

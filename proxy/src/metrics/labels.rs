@@ -132,6 +132,16 @@ closed_label! {
 }
 
 closed_label! {
+    /// What the soft lockout preview has found.
+    PreviewOutcome {
+        PreventableLockout = "preventable_lockout",
+        ExternalLockout = "external_lockout",
+        RejectedLogin = "rejected_login",
+        Unjudged = "unjudged",
+    }
+}
+
+closed_label! {
     /// The result of reading the state of an account.
     AccountRead {
         Ok = "ok",

@@ -21,13 +21,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 pub use bindproxy_core::decision::unprotected::UnprotectedAttempt;
+use bindproxy_core::stats::preview::PreviewKind;
 pub use cluster::ClusterMetrics;
 use histogram::Histogram;
 pub use labels::{
     AccountRead, AuditResult, BindDecision, BindResult, CloseReason, ConnectFailure, Operation, OwnReason, RelayResult,
     Removal, RequestResult, UpstreamResult, Would,
 };
-use labels::{AnswerPath, Lookup, Origin, Reload, TimedOperation};
+use labels::{AnswerPath, Lookup, Origin, PreviewOutcome, Reload, TimedOperation};
 use listener::ListenerFamilies;
 pub use listener::ListenerMetrics;
 use parking_lot::Mutex;
@@ -99,6 +100,8 @@ pub struct Metrics {
     shadow_binds: Vec<Vec<IntCounter>>,
     prevented: IntCounter,
     lockouts_prevented: IntCounter,
+    guessing_lockouts_prevented: IntCounter,
+    previewed: Vec<IntCounter>,
     lockouts_seen: IntCounter,
     lookups: Vec<IntCounter>,
     requests: Vec<Vec<IntCounter>>,
@@ -173,6 +176,8 @@ impl Metrics {
             shadow_binds: Would::LABELS.iter().map(of_would).collect(),
             prevented: counter(&table::LOCKOUT_ATTEMPTS_PREVENTED),
             lockouts_prevented: counter(&table::LOCKOUTS_PREVENTED),
+            guessing_lockouts_prevented: counter(&table::GUESSING_LOCKOUTS_PREVENTED),
+            previewed: each(&table::SOFT_LOCKOUT_PREVIEW, PreviewOutcome::LABELS),
             lockouts_seen: counter(&table::UPSTREAM_LOCKOUTS_SEEN),
             lookups: each(&table::CACHE_LOOKUPS, Lookup::LABELS),
             requests: Operation::ALL.iter().map(of_operation).collect(),
@@ -263,6 +268,21 @@ impl Metrics {
     /// Counts a lockout that did not happen because of the cache.
     pub fn lockout_prevented(&self) {
         self.lockouts_prevented.inc();
+    }
+
+    /// Counts a lockout that did not happen because of soft lockout.
+    pub fn guessing_lockout_prevented(&self) {
+        self.guessing_lockouts_prevented.inc();
+    }
+
+    pub fn previewed(&self, kind: PreviewKind) {
+        let outcome = match kind {
+            PreviewKind::ExternalLockout => PreviewOutcome::ExternalLockout,
+            PreviewKind::PreventableLockout => PreviewOutcome::PreventableLockout,
+            PreviewKind::ExactRejection | PreviewKind::EstimatedRejection => PreviewOutcome::RejectedLogin,
+            PreviewKind::Unjudged => PreviewOutcome::Unjudged,
+        };
+        self.previewed[outcome as usize].inc();
     }
 
     /// Counts an answer of the directory that shows a locked account.

@@ -9,8 +9,8 @@ use bindproxy_core::search_cache::invalidations::SearchRemoval;
 use super::labels::{
     AccountRead, AnswerPath, AuditResult, BindDecision, BindResult, CloseReason, ClusterRejection, Completeness,
     ConnectFailure, CoreLabel as _, DegradedReason, EndpointState, Lookup, MemberProblem, MessageDirection,
-    MessageKind, Operation, Origin, OwnReason, PeerState, PoolState, RelayResult, Reload, Removal, RequestResult,
-    SearchLookup, StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
+    MessageKind, Operation, Origin, OwnReason, PeerState, PoolState, PreviewOutcome, RelayResult, Reload, Removal,
+    RequestResult, SearchLookup, StreamDirection, SyncResult, TimedOperation, UpstreamResult, Would,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -91,6 +91,10 @@ families! {
         "Failed binds that the proxy rejected itself, so that they did not count toward a lockout in the directory.";
     LOCKOUTS_PREVENTED = Kind::Counter, "bindproxy_lockouts_prevented_total", [],
         "Lockouts that the cache prevented, based only on the binds through this proxy. Requires the directory's lockout policy (`lockoutPolicy` or `directory`).";
+    GUESSING_LOCKOUTS_PREVENTED = Kind::Counter, "bindproxy_guessing_lockouts_prevented_total", [],
+        "Lockouts by different passwords that soft lockout prevented. Only one member counts each of them.";
+    SOFT_LOCKOUT_PREVIEW = Kind::Counter, "bindproxy_soft_lockout_preview_total", [closed("outcome", PreviewOutcome::LABELS)],
+        "What the soft lockout preview has found. Each member that sees a lockout counts it, whereas `bindproxy report` counts it once.";
     SHADOW_BINDS = Kind::Counter, "bindproxy_shadow_binds_total",
         [closed("would", Would::LABELS), closed("result", BindResult::LABELS)],
         "Binds in shadow mode, by what `Enforce` would have done and by the result that the client received. `would=\"refuse\",result=\"success\"` counts correct passwords that would have been rejected.";

@@ -94,6 +94,7 @@ impl Statistics {
         let Some(mut heir) = self.find_heir().await else { return false };
         let mut requests = self.take_reported_locks();
         requests.extend(self.gate.take_parcels().into_iter().map(Request::Parcel));
+        requests.extend(self.gate.preview_parts().into_iter().map(Request::Preview));
         let mut is_complete = true;
         let mut next = 0;
         while let Some(request) = requests.get(next) {
@@ -109,7 +110,8 @@ impl Statistics {
                 // were also sent to another member, it would count twice.
                 None => {
                     next += 1;
-                    is_complete = false;
+                    // A member of 0.10.0 has no preview, and its report lacks nothing without it.
+                    is_complete &= matches!(request, Request::Preview(_));
                 }
             }
             let Some(other) = self.find_heir().await else {

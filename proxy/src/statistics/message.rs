@@ -5,6 +5,7 @@
 
 use bindproxy_core::cluster::message::NodeId;
 use bindproxy_core::stats::joint::{Notice, Order, Snapshot};
+use bindproxy_core::stats::preview::PreviewPart;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -43,6 +44,8 @@ pub(super) enum Request {
     /// The part of a statistics handover that holds the counts, with their ID. The receiving member records the ID in
     /// the same step in which it accepts the counts.
     Counts(Parcel, CountsId),
+    /// Hands over a part of the soft lockout preview.
+    Preview(PreviewPart),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -62,7 +62,9 @@ impl Statistics {
                 return Reply::HandedOverRuns(known);
             }
             Request::WatchesLocks if state.reported_locks.is_none() => return Reply::No,
-            Request::Stays | Request::Parcel(_) | Request::Counts(..) | Request::Locks(_) if state.is_leaving => {
+            Request::Stays | Request::Parcel(_) | Request::Counts(..) | Request::Locks(_) | Request::Preview(_)
+                if state.is_leaving =>
+            {
                 return Reply::No;
             }
             Request::WereCountsHandedOver(id) if !self.gate.were_counts_handed_over(id) => return Reply::No,
@@ -74,6 +76,10 @@ impl Statistics {
                 self.gate.inherit(parcel);
             }
             Request::Parcel(parcel) => self.gate.inherit(parcel),
+            Request::Preview(part) => {
+                self.gate.inherit_preview(part);
+                self.gate.mark_dirty();
+            }
             Request::Locks(locks) => state.reported_locks.get_or_insert_default().inherit(locks),
             Request::HandedOver(run) => self.gate.note_handed_over(run),
             Request::HandedOverRuns(runs) => self.gate.confirm_handovers(&runs),

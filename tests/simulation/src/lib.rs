@@ -1,7 +1,7 @@
 //! Simulates the proxy's decision logic in virtual time, on one thread. The same seed replays the same run.
 //!
 //! [`cluster`] simulates the negative cache of one pod or of several members, [`accounts`] account state and the soft
-//! lockout, and [`searches`] the search cache.
+//! lockout, and [`searches`] the search cache. [`preview`] compares the soft lockout preview with soft lockout.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a simulation fails its test by panicking with a message")]
 
@@ -11,6 +11,7 @@ mod directory;
 pub mod guessing;
 mod login;
 mod policy;
+pub mod preview;
 pub mod searches;
 
 use std::fmt;

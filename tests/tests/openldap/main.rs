@@ -49,6 +49,7 @@ mod outage;
 mod password_changes;
 mod password_checker;
 mod pools;
+mod preview;
 mod reload_command;
 mod remote_clients;
 mod replicas;

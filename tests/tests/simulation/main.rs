@@ -9,6 +9,7 @@
 
 mod accounts;
 mod cluster;
+mod preview;
 mod searches;
 mod single_pod;
 

@@ -12,6 +12,7 @@ pub mod lockouts;
 pub mod obstacles;
 pub mod offenders;
 mod password_counter;
+pub mod preview;
 mod ranking;
 
 pub use failed::{Failed, Tally};

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::offenders::Offenders;
+use super::preview::SoftLockoutPreview;
 
 /// The answer to `/api/v1/report`: the failed binds of the last days, and the devices to fix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,9 @@ pub struct Report {
     /// mode.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shadow: Option<ShadowReport>,
+    /// Missing unless the cache is enforced with `directory` and without `softLockout`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub soft_lockout_preview: Option<SoftLockoutPreview>,
     /// The devices that sent incorrect passwords on these days. Each device's counts start at its first bind.
     pub devices: Offenders,
 }

@@ -13,6 +13,7 @@ mod flush;
 mod layout;
 mod offenders;
 mod people;
+mod preview;
 mod report;
 mod search;
 mod sprays;

@@ -6,11 +6,12 @@ use bindproxy_terminal::{safe, whole};
 
 use super::layout::table;
 use super::offenders::{devices_to_mend, with_throttled};
+use super::preview::preview;
 use crate::api::{DayReport, Offender, Offenders, Report, ShadowReport};
 use crate::words::{counted, number};
 
 pub fn report(report: &Report) -> String {
-    let Report { days, counted_since, at_least, total, by_day, shadow, devices } = report;
+    let Report { days, counted_since, at_least, total, by_day, shadow, soft_lockout_preview, devices } = report;
     let period = counted((*days).into(), "day");
     let mut text = String::new();
     if let Some(shadow) = shadow {
@@ -41,6 +42,9 @@ pub fn report(report: &Report) -> String {
     }
     if let Some(since) = counted_since {
         let _ = writeln!(text, "Counted since {}; earlier days are missing or incomplete.", safe(since));
+    }
+    if let Some(it) = soft_lockout_preview {
+        text = text + "\n" + &preview(it);
     }
     text + "\n" + &devices_to_mend(devices)
 }

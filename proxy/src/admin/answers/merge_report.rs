@@ -143,7 +143,7 @@ fn count_by_day(events: &[(Event, u64, u64)]) -> EventCounts {
 }
 
 /// Returns a day as in `2026-12-22`.
-fn date(Day(day): Day) -> String {
+pub(super) fn date(Day(day): Day) -> String {
     let mut date = rfc3339(i64::from(day) * 86_400);
     date.truncate("2026-12-22".len());
     date

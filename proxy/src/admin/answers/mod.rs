@@ -40,6 +40,7 @@ mod explain;
 mod flush;
 mod flushed_blocks;
 mod full_tables;
+mod guessers;
 mod hints;
 mod members;
 mod merge_explain;
@@ -51,6 +52,7 @@ mod next_bind;
 mod offenders;
 mod packed_events;
 pub mod pasted;
+mod preview;
 mod query;
 mod records;
 mod report;
@@ -218,6 +220,7 @@ fn answer(shared: &Arc<Shared>, query: Query) -> Result<Vec<u8>, QueryError> {
             query::encoded(&offenders::view(shared, limit, within_seconds).bounded())
         }
         Query::Report { first } => query::encoded(&merge_report::View::of(&shared.gate, first).packed()),
+        Query::Preview { first, part } => query::encoded(&shared.gate.preview_part(first, part)),
         Query::Sprays => sprays::reply(sprays::view(shared)),
         Query::SprayRefusal { names } => query::encoded(&sprays::refused_seconds_ago(shared, &names)),
         Query::FlushShort { short: text } => {

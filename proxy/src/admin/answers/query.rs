@@ -42,6 +42,8 @@ pub(super) enum Query {
     },
     /// Return the counts from this day on.
     Report { first: Day },
+    /// Return a part of the soft lockout preview from this day on. Releases up to 0.10.0 do not know this query.
+    Preview { first: Day, part: usize },
     /// List the sprayed passwords and the successful logins with them.
     Sprays,
     /// Report how many seconds ago a sprayed password was rejected for a name with one of these short hashes.

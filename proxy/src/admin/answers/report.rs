@@ -23,7 +23,9 @@ impl Api {
         let now = Date::of(asked_at);
         let first = Day::of_unix(now.0).first_of(days);
         let begin = Date(u64::from(first.0) * 86_400);
-        let Answers { views, missing } = self.ask_all(&Query::Report { first }, View::of(gate, first)).await;
+        let query = Query::Report { first };
+        let (Answers { views, missing }, soft_lockout_preview) =
+            tokio::join!(self.ask_all(&query, View::of(gate, first)), self.preview_of_all(first));
         let lockout = gate.lockout();
         let policy = lockout.and_then(Lockout::policy);
         let extents: Vec<_> = views.iter().map(|(_, view)| view.extent).collect();
@@ -57,6 +59,7 @@ impl Api {
             total,
             by_day,
             shadow: self.compared_with_directory(&sums, is_shadow_younger.then_some(shadow_since)),
+            soft_lockout_preview,
             devices,
         }
     }

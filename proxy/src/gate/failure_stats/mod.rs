@@ -2,6 +2,7 @@
 
 mod inheritance;
 mod lockouts;
+mod preview;
 mod saved_counts;
 mod shadow_period;
 mod times;
@@ -25,6 +26,7 @@ use bindproxy_core::time::{ProcessTick, Tick};
 use parking_lot::Mutex;
 
 pub use self::inheritance::{Extent, Parcel};
+use self::preview::Preview;
 use self::saved_counts::Custody;
 pub use self::saved_counts::{CountsId, HandedOverCounts, SavedCounts};
 pub use self::times::{Age, Date};
@@ -55,6 +57,7 @@ pub(super) struct FailureStats {
     /// How the directory locks accounts. `None` while that is not known.
     policy: ArcSwapOption<Lockout>,
     events: Mutex<EventLog>,
+    preview: Preview,
     continuity: Mutex<Continuity>,
     custody: Mutex<Custody>,
     /// When shadow mode began, in milliseconds since 1970. `None` while no listener is in shadow mode.
@@ -78,6 +81,7 @@ impl FailureStats {
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
             events: Mutex::new(EventLog::new(MAX_EVENTS)),
+            preview: Preview::new(),
             inherited_days: Mutex::default(),
             joint_lockouts: JointLockouts::default(),
             continuity: Mutex::new(Continuity::new(started)),
@@ -226,8 +230,9 @@ impl Gate {
         due
     }
 
-    /// Drops the devices that have been silent for a month, and the blocked binds of earlier days.
+    /// Drops the devices that have been silent for a month, and other statistics that have expired.
     pub fn expire_devices(&self) {
+        self.expire_preview();
         self.failure_stats.blocked.lock().expire(self.time.now());
         for table in &self.failure_stats.devices {
             table.lock().expire(self.time.now());

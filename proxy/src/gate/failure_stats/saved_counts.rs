@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use bindproxy_core::stats::preview::PreviewPart;
 use rand::RngExt as _;
 use serde::{Deserialize, Serialize};
 
@@ -45,6 +46,8 @@ pub struct SavedCounts {
     handed_over: VecDeque<CountsId>,
     #[serde(default)]
     crashed_at: Option<Date>,
+    #[serde(default, skip_serializing_if = "PreviewPart::is_empty")]
+    preview: PreviewPart,
 }
 
 /// What a leaving member tells all others after it has handed over its daily counts.
@@ -131,7 +134,8 @@ impl Gate {
     pub fn restore_counts(&self, were_handed_over: bool) -> bool {
         let mut custody = self.failure_stats.custody.lock();
         let Some(saved) = custody.saved.take() else { return false };
-        let SavedCounts { counts, since, stopped_at, shadow_since, id, handed_over, crashed_at } = saved;
+        let SavedCounts { counts, since, stopped_at, shadow_since, id, handed_over, crashed_at, preview } = saved;
+        self.inherit_preview(preview);
         if were_handed_over {
             custody.add(id.into_iter().chain(handed_over).collect(), None, None);
             return true;
@@ -169,6 +173,7 @@ impl Gate {
             id: Some(custody.id),
             handed_over: custody.handed_over.clone(),
             crashed_at: custody.crashed_at,
+            preview: self.saved_preview(),
         }
     }
 

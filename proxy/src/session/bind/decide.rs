@@ -130,6 +130,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
                     return None;
                 }
                 Step::Fail(error) => {
+                    self.exchange.report().news(request, &self.attempt.flow);
                     self.answer_error(error);
                     return None;
                 }
@@ -264,6 +265,7 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let (exchange, flow) = (&*self.exchange, &self.attempt.flow);
         simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
         exchange.report().settled(exchange.request, flow.credential(), outcome);
+        exchange.report().news(exchange.request, flow);
         if let Some(sample) = outcome.clock_sample {
             exchange.measure_clock(sample);
         }
@@ -353,14 +355,10 @@ impl<'e, 'a> FlowDriver<'e, 'a> {
         let (exchange, flow) = (&mut *self.exchange, &self.attempt.flow);
         simple.note_spray_evidence(exchange.session, flow.credential().name, flow.spray_evidence());
         exchange.report().refused(exchange.request, reason);
+        exchange.report().news(exchange.request, flow);
         let password = PasswordCounter::one(&flow.credential().digest);
         match reason {
-            RefusalReason::Blocked => {
-                if let Some(block) = flow.new_block() {
-                    exchange.report().new_block(exchange.request, block);
-                }
-                return exchange.answer_blocked(verdict).await;
-            }
+            RefusalReason::Blocked => return exchange.answer_blocked(verdict).await,
             RefusalReason::Coalesced if verdict.code() != code::INVALID_CREDENTIALS => {
                 exchange.session.become_anonymous();
                 exchange.write_verdict(verdict);

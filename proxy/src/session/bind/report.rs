@@ -1,5 +1,6 @@
 //! Reports the outcome of a bind to the metrics, the log, and the device reports.
 
+use bindproxy_core::decision::flow::{Flow, FlowNews, PreventedLockout};
 use bindproxy_core::decision::judge::{Block, BlockedSources};
 use bindproxy_core::decision::step::{BindOutcome, RefusalReason};
 use bindproxy_core::stats::obstacles::Obstacle;
@@ -12,9 +13,9 @@ use super::answer::Answer;
 use crate::codec::bind::{Bind, Method};
 use crate::codec::code;
 use crate::directory_server::connection::BindHistory;
-use crate::gate::NewBlock;
+use crate::gate::{NewBlock, NewPreventedLockout};
 use crate::logged_name::LoggedName;
-use crate::metrics::{BindDecision, BindResult, UnprotectedAttempt};
+use crate::metrics::{AuditResult, BindDecision, BindResult, UnprotectedAttempt};
 use crate::refusal::{Denial, Refusal, Unanswered};
 use crate::service_account::{is_about_account, obstacle_in};
 use crate::session::Session;
@@ -101,7 +102,30 @@ impl<'a> BindReport<'a> {
         Denial::Blocked.log(self.session.client_for_refusal(), || self.logged_name(name));
     }
 
-    pub(super) fn new_block(self, bind: &Bind, block: &Block) {
+    /// Reports what a flow that has ended has found out.
+    #[inline]
+    pub(super) fn news(self, bind: &Bind, flow: &Flow) {
+        match flow.news() {
+            None => {}
+            Some(FlowNews::Previewed(previewed)) => self.session.worker.shared.gate.record_previewed(previewed),
+            Some(FlowNews::PreventedLockout(lockout)) => self.prevented_lockout(bind, flow.credential().name, *lockout),
+            Some(FlowNews::Block(block)) => self.new_block(bind, block),
+        }
+    }
+
+    #[cold]
+    fn prevented_lockout(self, bind: &Bind, key: NameKey, lockout: PreventedLockout) {
+        let Session { worker, listener, source, .. } = self.session;
+        let (gate, listener) = (&worker.shared.gate, listener.name.to_string());
+        let at = gate.time().now();
+        let news = NewPreventedLockout { name: bind.name().into(), key, source: *source, listener, lockout, at };
+        if !gate.note_prevented_lockout(news) && worker.with_settings(|it| it.config.audit.is_some()) {
+            worker.shared.metrics.audited(AuditResult::Dropped, 1);
+        }
+    }
+
+    #[cold]
+    fn new_block(self, bind: &Bind, block: &Block) {
         let Session { worker, listener, source, .. } = self.session;
         let at = worker.shared.gate.time().now();
         let blocked = if block.sources == BlockedSources::All { "every source" } else { "this source" };

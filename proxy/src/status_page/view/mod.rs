@@ -9,6 +9,7 @@ pub(super) mod frame;
 pub(super) mod health;
 pub(super) mod locked;
 pub(super) mod overview;
+mod preview;
 mod remembered;
 #[cfg(test)]
 mod tests;

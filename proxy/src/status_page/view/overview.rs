@@ -71,6 +71,7 @@ impl Overview<'_> {
             (locked::table(&locked, who_is_locked))
             (devices::people(&offenders, which_accounts, Some(MAX_OVERVIEW_PEOPLE), now))
             div.two { (health::logins(&status, spraying)) (health::protection(&report, &pod, now)) }
+            @if let Some(preview) = &report.soft_lockout_preview { (super::preview::card(preview, report.days)) }
         };
         (title, contents)
     }

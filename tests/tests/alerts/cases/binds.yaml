@@ -84,6 +84,20 @@ tests:
     - exp_labels: {severity: warning, namespace: mail, bindproxy: corp, reason: hidden_counter}
   - {alertname: BindProxyAccountsUnprotected, eval_time: 80m, exp_alerts: []}
 
+- name: guesses would have locked an account; elsewhere the cache prevents lockouts by an old password
+  interval: 1m
+  input_series:
+  - {series: 'bindproxy_guessing_lockouts_prevented_total{namespace="mail",bindproxy="corp",pod="corp-0"}', values: '0+0x4 1+0x90'}
+  - {series: 'bindproxy_guessing_lockouts_prevented_total{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '0+0x95'}
+  - {series: 'bindproxy_lockouts_prevented_total{namespace="mail",bindproxy="lab",pod="lab-0"}', values: '0+1x95'}
+  alert_rule_test:
+  - {alertname: BindProxyPasswordGuessing, eval_time: 4m, exp_alerts: []}
+  - alertname: BindProxyPasswordGuessing
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {severity: info, namespace: mail, bindproxy: corp}
+  - {alertname: BindProxyPasswordGuessing, eval_time: 80m, exp_alerts: []}
+
 - name: a single bind of a stopped source; elsewhere passwords are only held back, and a pod restarts
   interval: 1m
   input_series:

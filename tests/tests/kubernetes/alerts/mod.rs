@@ -21,7 +21,7 @@ const QUICK: &str = "upstreamPolicy: {connectTimeoutSeconds: 1, \
 
 /// Alerts whose cause cannot be produced in this cluster, or not within a test's time; `tests/tests/alerts` tests them
 /// with made-up series.
-const LEFT_OUT: [(&str, &str); 18] = [
+const LEFT_OUT: [(&str, &str); 19] = [
     ("BindProxyUpstreamSick", "needs a replica that is empty; the suite `degraded` shows its gauge"),
     ("BindProxyUpstreamDistrusted", "needs a password backend that fails; the suite `openldap` shows its gauge"),
     (
@@ -36,6 +36,7 @@ const LEFT_OUT: [(&str, &str); 18] = [
     ("BindProxySharingRefusesClients", "needs a client that is refused again and again for half an hour"),
     ("BindProxyLockoutNotSafe", "needs a lockout policy that is too strict; the suite `alerts` shows its gauge"),
     ("BindProxyAccountsUnprotected", "needs a directory that hides something from the reader account"),
+    ("BindProxyPasswordGuessing", "needs `softLockout` and a guesser; the suite `openldap` shows its counter"),
     ("BindProxySourceStopped", "needs `softLockout` and a guesser; the suite `openldap` shows its counter"),
     ("BindProxyAuditEventsLost", "needs a receiver that takes no events for minutes"),
     ("BindProxyRightPasswordInShadow", "needs a password that is changed past a proxy in shadow mode"),

@@ -79,7 +79,8 @@ impl<D: Driver> FlowContext<'_, D> {
                 }
             }
             Ruling::Send | Ruling::Refuse(_) if is_shadow => {
-                self.send(Forwarded { is_retry, ..self.forwarded(Some(read)) }, None)
+                let prediction = self.predict(class, &evidence, record_key, &read);
+                self.send(Forwarded { is_retry, prediction, ..self.forwarded(Some(read)) }, None)
             }
             Ruling::Send if class == PasswordClass::KnownGood => self.send_login(&record, read),
             Ruling::Send => {
@@ -90,7 +91,11 @@ impl<D: Driver> FlowContext<'_, D> {
                 }
                 let (spent, is_retry) = (spent.or(before_repeat), is_retry || before_repeat.is_some());
                 let unprotected = self.unprotected_attempt(&record, &read);
-                self.send(Forwarded { spent, is_stale, is_retry, ..self.forwarded(Some(read)) }, unprotected)
+                let prediction = self.predict(class, &evidence, record_key, &read);
+                self.send(
+                    Forwarded { spent, is_stale, is_retry, prediction, ..self.forwarded(Some(read)) },
+                    unprotected,
+                )
             }
             Ruling::Refuse(Reason::NoAccount) => self.refuse(self.refusal(read.kind), RefusalReason::NoAccount),
             Ruling::Refuse(

@@ -242,7 +242,7 @@ impl<D: Driver> FlowContext<'_, D> {
 /// failure budget there. OpenDJ counts nothing for an account that its policy exempts, so five guesses within a second
 /// must not look like a prevented lockout. And if a password change has cleared the count between the two reads, the
 /// earlier failures are gone, and this one is at most the first.
-fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
+pub(super) fn failure_count_after(sent: &Forwarded, refused: Option<Refused<'_>>) -> u32 {
     let was_cleared = |it: Refused<'_>| it.has_changed_meanwhile() && !it.after.directory.keeps_failures_after_change();
     let own_count = sent.spent.filter(|_| !refused.is_some_and(was_cleared)).unwrap_or(0).saturating_add(1);
     let Some((refused, counter)) = refused.and_then(|it| Some((it, it.after.failures?))) else { return own_count };

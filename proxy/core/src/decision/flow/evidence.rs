@@ -1,6 +1,6 @@
 //! Gathers from the store what is needed to decide whether a bind is forwarded. It changes nothing.
 
-use bindproxy_config::UnresolvedNames;
+use bindproxy_config::{SoftLockout, UnresolvedNames};
 
 use super::FlowContext;
 use crate::account::decide::CurrentVersion;
@@ -59,15 +59,27 @@ impl<D: Driver> FlowContext<'_, D> {
             return Guard::UnresolvedName;
         }
         let Some(policy) = read.policy() else { return Guard::NoLockout };
-        let (count, flushed_at) = (self.count(policy, record, read), record.failures_forgotten_at());
-        let limit = self.limit(record, read.state());
         match self.flow.protection.enforced_soft_lockout() {
-            Some(it) => {
-                let budget = Budget { count, reserve: it.reserve, flushed_at, limit };
-                Guard::of_soft_lockout(budget.after_write(self.cache.record_purged_at(record_key, record)))
-            }
-            None => Guard::Retries(Budget { count, reserve: RETRY_RESERVE, flushed_at, limit }),
+            Some(settings) => self.soft_lockout_guard(settings, policy, record_key, record, read),
+            None => Guard::Retries(self.budget(RETRY_RESERVE, policy, record, read)),
         }
+    }
+
+    pub(super) fn soft_lockout_guard<'r>(
+        &self,
+        settings: &SoftLockout,
+        policy: LockoutPolicy,
+        record_key: RecordKey,
+        record: &'r Record,
+        read: &'r Read,
+    ) -> Guard<'r> {
+        let budget = self.budget(settings.reserve, policy, record, read);
+        Guard::of_soft_lockout(budget.after_write(self.cache.record_purged_at(record_key, record)))
+    }
+
+    fn budget<'r>(&self, reserve: u32, policy: LockoutPolicy, record: &'r Record, read: &'r Read) -> Budget<'r> {
+        let (count, flushed_at) = (self.count(policy, record, read), record.failures_forgotten_at());
+        Budget { count, reserve, flushed_at, limit: self.limit(record, read.state()) }
     }
 
     /// Returns true if the name has no account and `unresolvedNames: Refuse` is set. Otherwise each such name has a
@@ -77,7 +89,7 @@ impl<D: Driver> FlowContext<'_, D> {
     /// A name that has logged in keeps its failure budget and is not rejected outright. Its known-good password is
     /// forwarded, so each rejection would tell an attacker that the guess was incorrect.
     fn refuses_name(&self, record_key: RecordKey, read: &Read) -> bool {
-        let refuses = |it: &bindproxy_config::SoftLockout| it.unresolved_names == UnresolvedNames::Refuse;
+        let refuses = |it: &SoftLockout| it.unresolved_names == UnresolvedNames::Refuse;
         matches!(read.found, Found::Nobody)
             && self.flow.protection.enforced_soft_lockout().is_some_and(refuses)
             && !self.knows_login(Some(record_key))

@@ -2,12 +2,24 @@
 
 use std::time::Duration;
 
-use super::{FlowContext, Stage};
+use super::{FlowContext, FlowNews, Stage};
+use crate::account::AccountId;
 use crate::decision::accounts::Read;
 use crate::decision::judge::{Guess, is_uncounted};
 use crate::decision::step::{Driver, FlowError, Step};
 use crate::store::PasswordTags;
-use crate::store::record::{AccountEvent, Record, RecordKey};
+use crate::store::record::{AccountEvent, EventKind, Record, RecordKey};
+use crate::time::Tick;
+
+/// A prevented lockout that a bind's guess has begun.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PreventedLockout {
+    /// `None` if the account cannot be read.
+    pub account: Option<AccountId>,
+    /// The time of the first failure or guess that has led to it, as far as the account's record shows.
+    pub first_guess: Tick,
+    pub until: Tick,
+}
 
 /// Whether the bind for which an account was read has its password evaluated, or gets an error.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,10 +72,32 @@ impl<D: Driver> FlowContext<'_, D> {
             let password = self.select_record(record_key);
             self.note_read_for_limit(record_key, read, BindAfterRead::GetsError);
             let events = self.events_of_guess(&self.cache.record(record_key), password, read);
-            self.add_events(record_key, events);
+            self.count_guess(record_key, events, read);
             self.out.effects.extend(self.cache.link_names(self.flow.credential.name, state, self.now));
         }
         self.fail(error)
+    }
+
+    /// Adds the [events of a guess](Self::events_of_guess), and reports a prevented lockout among them. An invented
+    /// name or an exempt account has no lockout to prevent.
+    pub(super) fn count_guess(&mut self, record_key: RecordKey, events: Vec<AccountEvent>, read: &Read) {
+        let until = events.iter().find_map(|event| match event.kind {
+            EventKind::PreventedLock(lock) => Some(lock.until),
+            _ => None,
+        });
+        self.add_events(record_key, events);
+        let Some((until, policy)) = until.zip(read.policy()) else { return };
+        let is_real = || record_key.account().is_some() || self.knows_login(Some(record_key));
+        if !read.state().map_or_else(is_real, |state| !state.policy.is_exempt()) {
+            return;
+        }
+        let record = self.cache.record(record_key);
+        let counts =
+            |at: &Tick| Some(*at) > record.last_success() && policy.window.is_none_or(|it| self.now < at.after(it));
+        let times = record.failures().map(|(at, _)| at).chain(record.guess_counts().map(|(_, count)| count.since));
+        let first_guess = times.filter(counts).fold(self.now, Tick::min);
+        let lockout = PreventedLockout { account: record_key.account(), first_guess, until };
+        self.flow.news = Some(Box::new(FlowNews::PreventedLockout(lockout)));
     }
 
     pub(super) fn add_events(&mut self, record_key: RecordKey, events: impl IntoIterator<Item = AccountEvent>) {

@@ -38,7 +38,7 @@ impl Forwarded {
     }
 
     /// Returns true if the account was not locked before the bind, and is locked now.
-    fn has_locked(&self, after: Option<&Read>) -> bool {
+    pub(super) fn has_locked(&self, after: Option<&Read>) -> bool {
         let is_locked = |state: Option<&AccountState>| state.map(|state| state.lock.is_in_force());
         is_locked(self.state()) == Some(false) && is_locked(after.and_then(Read::state)) == Some(true)
     }
@@ -116,6 +116,9 @@ impl<D: Driver> FlowContext<'_, D> {
             self.record_answer(&answered, class, &mut settled.effects);
             if class.is_wrong() {
                 self.note_failure(&answered);
+            }
+            if (sent.before.is_some() || after.is_some()) && self.flow.protection.soft_lockout.is_none() {
+                self.preview(&answered, class);
             }
             self.flow.spray_evidence = self.driver.sprays().and_then(|_| self.spray_evidence(&answered, class));
         }

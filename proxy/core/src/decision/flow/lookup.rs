@@ -94,7 +94,7 @@ impl Flow {
             lease: None,
             place: None,
             spray_evidence: None,
-            new_block: None,
+            news: None,
             was_throttled: false,
             counted_in_advance: None,
             has_waited_under_other_key: false,

@@ -31,6 +31,7 @@ mod lookup;
 mod old_password;
 mod origin;
 mod possible_lockout;
+mod preview;
 mod refusal;
 mod screen;
 mod shadow;
@@ -41,8 +42,10 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use self::guesses::PreventedLockout;
 use self::judgment::Judgment;
 use self::lockout::LockedStage;
+use self::preview::Prediction;
 use self::screen::AccountRead;
 use self::shadow::Shadow;
 use self::slow_bind::UnansweredFailure;
@@ -54,6 +57,7 @@ use super::login_queue::LoginRate;
 use super::step::{BindOutcome, Driver, FlowError, Output, Protection, RefusalReason, Slots, Step, StepResult};
 use super::unprotected::UnprotectedAttempt;
 use crate::account::{AccountId, AccountState, DirectoryTime, PasswordVersion};
+use crate::stats::preview::Previewed;
 use crate::store::guess_queue::Place;
 use crate::store::record::{EventKind, RecordKey};
 use crate::store::sprays::SprayEvidence;
@@ -82,13 +86,22 @@ pub struct Flow {
     /// there for it.
     place: Option<Place>,
     spray_evidence: Option<SprayEvidence>,
-    new_block: Option<Box<Block>>,
+    news: Option<Box<FlowNews>>,
     was_throttled: bool,
     /// See [`Self::count_as_failure`].
     counted_in_advance: Option<Box<UnansweredFailure>>,
     /// True once the flow has yielded to an identical bind that was hashed with the other key during a key rotation.
     has_waited_under_other_key: bool,
     stage: Stage,
+}
+
+/// What a bind has found out that is rare enough to be reported individually.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FlowNews {
+    Previewed(Previewed),
+    PreventedLockout(PreventedLockout),
+    /// This is the first bind in the whole cluster that the block has rejected.
+    Block(Block),
 }
 
 /// What is known about a bind between two steps.
@@ -192,6 +205,7 @@ struct Forwarded {
     /// True if the password is known-bad, and is retried before its cached failure has ended, or if it may use the
     /// spare failure.
     is_retry: bool,
+    prediction: Prediction,
 }
 
 impl Forwarded {
@@ -344,10 +358,10 @@ impl Flow {
         matches!(self.stage, Stage::Ended) && self.lease.is_none() && self.place.is_none()
     }
 
-    /// Returns the guess limit's block that rejected this bind, if this is the first bind that the block has rejected
-    /// in the whole cluster.
-    pub fn new_block(&self) -> Option<&Block> {
-        self.new_block.as_deref()
+    /// Returns what the bind has found out, once the flow has ended.
+    #[inline]
+    pub fn news(&self) -> Option<&FlowNews> {
+        self.news.as_deref()
     }
 
     pub fn credential(&self) -> &Credential {
@@ -424,7 +438,8 @@ impl<D: Driver> FlowContext<'_, D> {
     }
 
     fn forwarded(&self, before: Option<Read>) -> Forwarded {
-        Forwarded { at: self.now, before: before.map(Box::new), spent: None, is_stale: false, is_retry: false }
+        let (before, prediction) = (before.map(Box::new), Prediction::NotNeeded);
+        Forwarded { at: self.now, before, spent: None, is_stale: false, is_retry: false, prediction }
     }
 
     fn send(&mut self, sent: Forwarded, unprotected: Option<UnprotectedAttempt>) -> Step<D::Ticket> {

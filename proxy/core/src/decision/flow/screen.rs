@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::guesses::BindAfterRead;
-use super::{Flow, FlowContext, Stage, waiter};
+use super::{Flow, FlowContext, FlowNews, Stage, waiter};
 use crate::account::AccountId;
 use crate::decision::account_lock::AccountLock;
 use crate::decision::accounts::{Read, Threshold};
@@ -222,7 +222,8 @@ impl<D: Driver> FlowContext<'_, D> {
         if let Some(effect) = blocked.first.and_then(|event| self.cache.add_event(record_key, event.kind, event.at)) {
             self.out.effects.push(effect);
             let record = self.cache.record(record_key);
-            self.flow.new_block = self.limit(&record, None).and_then(|limit| limit.block()).map(Box::new);
+            let block = self.limit(&record, None).and_then(|limit| limit.block());
+            self.flow.news = block.map(|block| Box::new(FlowNews::Block(block)));
         }
         // An identical bind from another source must not get this rejection, so the waiting binds are released without
         // an answer.

@@ -96,7 +96,7 @@ impl FailureCount<'_> {
         self.last_shown().or_else(|| Some(self.tick_of(self.state?, self.state?.failures_began?)))
     }
 
-    pub(super) fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
+    pub(in crate::decision) fn tick_of(&self, state: &AccountState, time: DirectoryTime) -> Tick {
         let ago = u64::try_from(state.read_at.since(time).as_millis()).unwrap_or(u64::MAX);
         Tick(self.now.0.saturating_sub(ago))
     }

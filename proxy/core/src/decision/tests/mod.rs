@@ -13,6 +13,7 @@ mod lockout;
 mod old_passwords;
 mod parallel;
 mod possible_lockout;
+mod preview;
 mod site;
 mod slow_binds;
 mod spent;

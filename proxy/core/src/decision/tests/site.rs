@@ -12,7 +12,7 @@ use crate::account::{
 };
 use crate::decision::account_lock::AccountLock;
 use crate::decision::ask_coordinator::CoordinatorAnswer;
-use crate::decision::flow::{FirstLookup, Flow};
+use crate::decision::flow::{FirstLookup, Flow, FlowNews};
 use crate::decision::judge::{AccountView, Block, Forecast};
 use crate::decision::login_queue::LoginRate;
 use crate::decision::step::{
@@ -69,6 +69,7 @@ pub(super) struct LastBind {
     pub(super) outcome: Option<BindOutcome>,
     pub(super) refusal: Option<RefusalReason>,
     pub(super) new_block: Option<Block>,
+    pub(super) news: Option<FlowNews>,
     pub(super) spray_evidence: Option<SprayEvidence>,
     pub(super) reads_after: Vec<Duration>,
     pub(super) was_remembered: bool,
@@ -229,6 +230,7 @@ impl Site {
             steps.extend((!is_sent).then_some(words));
             assert_eq!(flow.has_ended(), happened.is_none(), "{steps:?}");
             self.last.effects.append(&mut out.effects);
+            self.last.news = flow.news().cloned();
             let Some(happened) = happened else { return steps.join(" ") };
             assert!(steps.len() < 20 && self.last.reads_after.len() < 20, "{steps:?}");
             step = flow.advance(&(&*self, name, password), happened, out);
@@ -276,7 +278,7 @@ impl Site {
             Step::Refuse { reason, verdict } => {
                 self.last.diagnostic = verdict.diagnostic().to_vec();
                 (self.last.refusal, self.last.spray_evidence) = (Some(reason), flow.spray_evidence());
-                self.last.new_block = flow.new_block().cloned();
+                self.last.new_block = if let Some(FlowNews::Block(it)) = flow.news() { Some(it.clone()) } else { None };
                 let words = match reason {
                     RefusalReason::StillWrong | RefusalReason::Coalesced => "wrong",
                     RefusalReason::Throttled { .. } | RefusalReason::NoAccount => "held",

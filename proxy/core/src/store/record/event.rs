@@ -60,7 +60,8 @@ pub enum EventKind {
         /// How often the password was throttled. 0 if the event comes from a member that does not count this.
         tries: u8,
     },
-    /// Soft lockout began to throttle passwords, at the given failure count.
+    /// Soft lockout began to throttle passwords, at the given failure count. Without soft lockout, the directory has
+    /// counted a failure that it would have throttled.
     HoldBegan {
         spent: u32,
     },

@@ -281,6 +281,11 @@ impl Record {
         self.latest(|kind| (*kind == EventKind::RefusedAtLock).then_some(())).map(|(at, ())| at)
     }
 
+    /// Returns when throttling last began, or would have, unless a password has succeeded since.
+    pub(crate) fn hold_since_login(&self) -> Option<Tick> {
+        self.since_last_success().find(|event| matches!(event.kind, EventKind::HoldBegan { .. })).map(|event| event.at)
+    }
+
     /// Returns when throttling began at `spent` failures, if there has been no success or failure since.
     pub(crate) fn hold_began(&self, spent: u32) -> Option<Tick> {
         let is_answer =

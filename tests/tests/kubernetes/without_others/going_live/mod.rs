@@ -88,7 +88,7 @@ impl Guide<'_> {
         let pods = proxies.incarnations();
         monitoring::with_the_prometheus_operator(desk, self.namespace);
         desk.edit("+  applications:");
-        desk.compare("mail report");
+        desk.compare("correct passwords would");
         directory::exempt(self.slapd, &Slapd::dn("apache"));
         self.enforce();
         let prometheus = monitoring::start_prometheus(desk);
@@ -162,10 +162,12 @@ impl Guide<'_> {
     }
 
     fn enforce(&self) {
-        self.desk.edit("+  softLockout:");
+        self.desk.edit("+  cache: {mode: Enforce");
         self.desk.run("condition=LockoutSafe");
         self.desk.compare("old-password");
         self.expect_protected();
+        self.desk.compare("Soft lockout preview");
+        self.desk.edit("+  softLockout:");
     }
 
     /// Checks `explain` after a rollout of the application, when the phone's binds have come from six pod addresses.

@@ -38,20 +38,21 @@ fn start_prometheus(wiki: &Wiki<'_>) -> Prometheus {
     Prometheus::configured(&configuration.to_string(), files)
 }
 
-/// The guesses of `attack` must raise the alert about guessing, and no alert may call the sidecars unhealthy.
+/// The guesses of `attack` must raise the alerts about guessing, and no alert may call the sidecars unhealthy.
 pub(super) fn expect_dashboard_and_alerts(wiki: &Wiki<'_>, attack: impl FnOnce()) {
     let namespace = wiki.namespace;
     let prometheus = start_prometheus(wiki);
     namespace.until("ten targets", PATIENCE, || prometheus.query("sum(up{bindproxy='wiki'}) == 10").pop());
     attack();
     let mut firing = Vec::new();
-    namespace.until("the alert about the guesses, and no other", PATIENCE, || {
-        let now: Vec<String> = prometheus.firing().iter().map(|labels| labels["alertname"].clone()).collect();
+    namespace.until("the alerts about the guesses, and no other", PATIENCE, || {
+        let mut now: Vec<String> = prometheus.firing().iter().map(|labels| labels["alertname"].clone()).collect();
+        now.sort();
         if now != firing {
             println!("firing: {now:?}");
             firing = now;
         }
-        (firing == ["BindProxySourceStopped"]).then_some(())
+        (firing == ["BindProxyPasswordGuessing", "BindProxySourceStopped"]).then_some(())
     });
     assert_eq!(prometheus.rule_errors(), Some([].into()));
 
