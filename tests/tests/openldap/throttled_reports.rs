@@ -134,7 +134,7 @@ fn throttled_guesses_appear_as_guesses_in_every_report() {
         (sum(&events, "/count") == GUESSES).then_some(events)
     });
     assert_eq!(sum(&events, "/unmapped/held_back"), throttled);
-    let last = events.last().unwrap();
+    let last = events.iter().rfind(|event| event["count"].is_u64()).unwrap();
     assert!(last["message"].as_str().unwrap().starts_with("throttled"), "{last}");
     assert_eq!(last["unmapped"]["decision"], "cache_rejected");
     assert!((GUESSES / 2..=GUESSES).contains(&last["unmapped"]["passwords"].as_u64().unwrap()), "{last}");
