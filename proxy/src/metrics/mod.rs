@@ -280,7 +280,7 @@ impl Metrics {
             PreviewKind::ExternalLockout => PreviewOutcome::ExternalLockout,
             PreviewKind::PreventableLockout => PreviewOutcome::PreventableLockout,
             PreviewKind::ExactRejection | PreviewKind::EstimatedRejection => PreviewOutcome::RejectedLogin,
-            PreviewKind::Unjudged => PreviewOutcome::Unjudged,
+            PreviewKind::Unjudged | PreviewKind::UnjudgedLockout => PreviewOutcome::Unjudged,
         };
         self.previewed[outcome as usize].inc();
     }

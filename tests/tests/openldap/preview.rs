@@ -61,7 +61,8 @@ fn the_report_the_page_and_the_metrics_show_the_benefit_and_the_cost_and_a_resta
     assert_eq!(counts(&preview(&proxy)), json!([0, 0, 0]));
     play(&slapd, &[&proxy]);
     expect_names(&proxy);
-    let days = preview(&proxy)["byDay"].take();
+    let (days, since) = (preview(&proxy)["byDay"].take(), preview(&proxy)["since"].take());
+    assert!(since.is_string());
     let mut curl = Command::new("curl");
     curl.args(["--silent", "--show-error", "--fail", "--cacert"]).arg(&proxy.authority().ca_file);
     for shown in [run(&proxy, &["report"]), process::run(curl.arg(format!("https://{address}/status")))] {
@@ -80,7 +81,7 @@ fn the_report_the_page_and_the_metrics_show_the_benefit_and_the_cost_and_a_resta
     proxy.restart();
     guess(&proxy, MAIL, 20..21);
     let after = preview(&proxy);
-    assert_eq!([&after["byDay"], &after["unnamedAccounts"]], [&days, &json!(2)]);
+    assert_eq!([&after["byDay"], &after["unnamedAccounts"], &after["since"]], [&days, &json!(2), &since]);
 }
 
 #[test]
@@ -106,6 +107,10 @@ fn the_preview_judges_nothing_during_a_bypass_and_advises_against_a_low_threshol
     assert_eq!(bind(&proxy, MAIL, RIGHT), 0);
     let shown = preview(&proxy);
     assert_eq!((counts(&shown), &shown["unjudgedBinds"]), (json!([0, 0, 0]), &json!(4)));
+    (0..4).for_each(|_| assert_eq!(bind(&proxy, MAIL, "old"), 49));
+    run(&proxy, &["bypass", "--end"]);
+    assert_eq!(bind(&proxy, MAIL, RIGHT), 49);
+    assert_eq!(counts(&preview(&proxy)), json!([0, 0, 0]), "the lockout has not bypassed the proxy");
     assert!(run(&proxy, &["report"]).contains("Raise the lockout threshold from 4 to at least 5"));
     for without in [tracking(&slapd).section("cache", "mode: Shadow"), protecting(&slapd, "")] {
         assert_eq!(preview(&without.start()), Value::Null);

@@ -34,7 +34,8 @@ pub enum Previewed {
         account: AccountId,
         dn: Arc<str>,
         at: u64,
-        is_preventable: bool,
+        /// `None` in shadow mode.
+        is_preventable: Option<bool>,
     },
 }
 
@@ -45,6 +46,9 @@ pub enum PreviewKind {
     /// Soft lockout would have withheld none of the failures that locked the account.
     #[serde(rename = "x")]
     ExternalLockout,
+    /// It is not reported. It only keeps a lockout from shadow mode or a bypass from counting as external afterward.
+    #[serde(rename = "s")]
+    UnjudgedLockout,
     #[serde(rename = "p")]
     PreventableLockout,
     #[serde(rename = "r")]
@@ -85,11 +89,12 @@ type PackedEntry = (u64, u64, PreviewKind, u64, Option<Arc<str>>);
 pub struct PreviewPart {
     entries: Vec<PackedEntry>,
     dropped_until: Option<u64>,
+    began: Option<u64>,
 }
 
 impl PreviewPart {
     pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+        self.entries.is_empty() && self.began.is_none()
     }
 
     /// Returns true if a further part may follow.
@@ -103,6 +108,8 @@ pub struct PreviewLog {
     entries: BTreeMap<PreviewKey, PreviewEntry>,
     /// The time of the latest entry that a full log has dropped.
     dropped_until: Option<u64>,
+    /// Since when the preview has run without interruption. `None` while it is off.
+    began: Option<u64>,
 }
 
 /// Returns the 48 bits by which the log identifies an account or a process.
@@ -112,12 +119,21 @@ pub fn preview_id(bytes: [u8; 16]) -> u64 {
 
 impl PreviewEntry {
     fn key(&self) -> PreviewKey {
-        let is_lockout = matches!(self.kind, PreviewKind::ExternalLockout | PreviewKind::PreventableLockout);
+        let is_lockout = self.kind <= PreviewKind::PreventableLockout;
         PreviewKey { is_kept_longer: !is_lockout, at: self.at, id: self.id }
     }
 }
 
 impl PreviewLog {
+    /// Notes whether the configuration lets the preview run.
+    pub fn set_running(&mut self, is_running: bool, now: u64) {
+        self.began = is_running.then(|| self.began.unwrap_or(now));
+    }
+
+    pub fn began(&self) -> Option<u64> {
+        self.began
+    }
+
     /// Records what a bind has shown at `now`, in seconds since 1970. Returns its kind, unless it was known already.
     pub fn record(&mut self, previewed: Previewed, process: u64, now: u64) -> Option<PreviewKind> {
         let of_account = |account: AccountId, dn: Arc<str>, at, kind| {
@@ -136,7 +152,13 @@ impl PreviewLog {
                 of_account(account, dn, now, kind)
             }
             Previewed::Lockout { account, dn, at, is_preventable } => {
-                let kind = if is_preventable { PreviewKind::PreventableLockout } else { PreviewKind::ExternalLockout };
+                let kind = match is_preventable {
+                    Some(true) => PreviewKind::PreventableLockout,
+                    // The earlier failures may have gone through the proxy.
+                    Some(false) if self.began.is_none_or(|began| at < began) => return None,
+                    Some(false) => PreviewKind::ExternalLockout,
+                    None => PreviewKind::UnjudgedLockout,
+                };
                 of_account(account, dn, at, kind)
             }
         };
@@ -155,7 +177,8 @@ impl PreviewLog {
     }
 
     /// Adds the entries of a part, without a limit on their number.
-    pub fn merge(&mut self, PreviewPart { entries, dropped_until }: PreviewPart) {
+    pub fn merge(&mut self, PreviewPart { entries, dropped_until, began }: PreviewPart) {
+        self.began = self.began.map(|own| own.min(began.unwrap_or(own)));
         self.dropped_until = self.dropped_until.max(dropped_until);
         for (at, id, kind, count, dn) in entries {
             self.add(PreviewEntry { at, id, kind, count, dn });
@@ -189,13 +212,19 @@ impl PreviewLog {
     pub fn part(&self, first: Day, number: usize) -> PreviewPart {
         let entries = self.since(first).skip(number.saturating_mul(ENTRIES_PER_PART)).take(ENTRIES_PER_PART);
         let entries = entries.map(|it| (it.at, it.id, it.kind, it.count, it.dn.clone())).collect();
-        PreviewPart { entries, dropped_until: self.dropped_until }
+        PreviewPart { entries, dropped_until: self.dropped_until, began: self.began }
+    }
+
+    /// Returns all entries from the day `first` on, for another member.
+    pub fn parts(&self, first: Day) -> Vec<PreviewPart> {
+        let count = self.since(first).count().div_ceil(ENTRIES_PER_PART).max(self.began.is_some().into());
+        (0..count).map(|number| self.part(first, number)).collect()
     }
 
     /// Returns all entries, for the state file.
     pub fn without_names(&self) -> PreviewPart {
         let entries = self.entries.values().map(|it| (it.at, it.id, it.kind, it.count, None)).collect();
-        PreviewPart { entries, dropped_until: self.dropped_until }
+        PreviewPart { entries, dropped_until: self.dropped_until, began: self.began }
     }
 }
 
@@ -206,7 +235,7 @@ mod tests {
 
     fn lockout(account: u16, at: u64, is_preventable: bool) -> Previewed {
         let account = AccountId((u128::from(account) << 112).to_be_bytes());
-        Previewed::Lockout { account, dn: "uid=alice".into(), at, is_preventable }
+        Previewed::Lockout { account, dn: "uid=alice".into(), at, is_preventable: Some(is_preventable) }
     }
 
     fn counts(log: &PreviewLog) -> Vec<(PreviewKind, u64)> {
@@ -216,6 +245,7 @@ mod tests {
     #[test]
     fn what_several_members_have_seen_counts_once_however_often_it_is_merged() {
         let (mut one, mut other) = (PreviewLog::default(), PreviewLog::default());
+        one.set_running(true, 0);
         let recorded = [false, false].map(|is_preventable| one.record(lockout(1, 50, is_preventable), 1, 60));
         assert_eq!(recorded, [Some(ExternalLockout), None]);
         other.record(lockout(1, 50, true), 2, 70);
@@ -238,7 +268,21 @@ mod tests {
         assert_eq!(log.record(lockout(0, 10, true), 1, 6_000), None, "a dropped lockout is not counted again");
         assert_eq!((counts(&log).len(), counts(&log).pop()), (MAX_ENTRIES, Some((ExactRejection, 1))));
         assert_eq!([Day(0), Day(1)].map(|day| log.has_dropped(day)), [true, false]);
-        let parts = (0..).map(|number| log.part(Day(0), number)).take_while(|part| !part.is_empty());
-        assert_eq!(parts.map(|part| part.entries.len()).sum::<usize>(), MAX_ENTRIES);
+        assert_eq!(log.parts(Day(0)).iter().map(|part| part.entries.len()).sum::<usize>(), MAX_ENTRIES);
+    }
+
+    #[test]
+    fn a_lockout_from_before_the_preview_or_from_a_bypass_is_not_external() {
+        let (mut log, mut earlier) = (PreviewLog::default(), PreviewLog::default());
+        earlier.set_running(true, 40);
+        log.merge(earlier.without_names());
+        assert_eq!(log.began(), None);
+        log.set_running(true, 100);
+        assert_eq!(log.record(lockout(1, 50, false), 1, 110), None);
+        log.merge(earlier.without_names());
+        assert_eq!(log.record(lockout(1, 50, false), 1, 110), Some(ExternalLockout));
+        let account = AccountId([0; 16]);
+        log.record(Previewed::Lockout { account, dn: "uid=bob".into(), at: 120, is_preventable: None }, 1, 120);
+        assert_eq!(log.record(lockout(0, 120, false), 1, 130), None);
     }
 }

@@ -249,6 +249,13 @@ impl Verdict {
         self.password_policy_value().is_some()
     }
 
+    /// Returns true if the password has expired, and this login has used up the last grace login.
+    #[inline]
+    pub fn is_last_grace_login(&self) -> bool {
+        // The warning `graceAuthNsRemaining`, with the value 0.
+        matches!(self.password_policy_value(), Some(Ok([0x30, _, 0xA0, 3, 0x81, 1, 0, ..])))
+    }
+
     pub fn has_password_expired_control(&self) -> bool {
         self.password_expired_control
     }

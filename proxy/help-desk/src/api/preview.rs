@@ -1,6 +1,7 @@
 //! The soft lockout preview in the answer to `/api/v1/report`.
 
 use bindproxy_core::account::people::Person;
+use bindproxy_terminal::safe;
 use serde::{Deserialize, Serialize};
 
 use crate::words::{counted, number};
@@ -11,6 +12,9 @@ use crate::words::{counted, number};
 pub struct SoftLockoutPreview {
     #[serde(flatten)]
     pub total: PreviewCounts,
+    /// Since when the preview has run, if that is after the start of the first requested day (RFC 3339, UTC).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<String>,
     /// True if a member did not answer, or a full log has dropped entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub at_least: bool,
@@ -94,7 +98,8 @@ impl SoftLockoutPreview {
 
     /// Returns the limits of the counts, and the advice that applies.
     pub fn remarks(&self) -> Vec<String> {
-        let PreviewCounts { preventable_lockouts, estimated_rejected_logins, unjudged_binds, .. } = self.total;
+        let PreviewCounts { preventable_lockouts, rejected_logins, estimated_rejected_logins, unjudged_binds, .. } =
+            self.total;
         let remark = |count: u64, noun, text: &str| (count > 0).then(|| text.replace("{}", &counted(count, noun)));
         let advice = |threshold| {
             format!(
@@ -104,12 +109,16 @@ impl SoftLockoutPreview {
         };
         let blocks =
             "The preview cannot predict blocks. A user whose lockout is prevented can still be throttled or blocked.";
+        let again = "A login resets the failure count, so the preview sees only the first rejection. Soft lockout could \
+                     reject that user again until the failures expire.";
         let estimates = "The figure for {} is an estimate, because the directory had counted failures that soft lockout \
                          would have withheld.";
         let unjudged =
             "The preview could not judge {}, because of shadow mode, a bypass, or an account that it could not read.";
         [
+            self.since.as_ref().map(|since| format!("The preview has run only since {}.", safe(since))),
             self.low_threshold.map(advice),
+            (rejected_logins > Some(0)).then(|| again.to_owned()),
             remark(estimated_rejected_logins.unwrap_or(0), "login", estimates),
             (preventable_lockouts > Some(0)).then(|| blocks.to_owned()),
             remark(unjudged_binds, "bind", unjudged),

@@ -10,7 +10,8 @@ impl ThrottledAccount {
     /// `last_login` is the time since the last login, if its password is still known-good.
     pub fn of(person: &Person, report: &AccountReport, last_login: Option<Duration>) -> Option<Self> {
         let is_blocked = report.block.as_ref().is_some_and(|block| block.all_sources);
-        if report.throttled != Some(Throttled::Unproven) || report.disabled || report.account_expired || is_blocked {
+        let is_unusable = report.disabled || report.account_expired || report.password_expired;
+        if report.throttled != Some(Throttled::Unproven) || is_unusable || is_blocked {
             return None;
         }
         Some(Self {

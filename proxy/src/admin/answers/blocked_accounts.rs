@@ -77,10 +77,15 @@ impl Api {
         let blocks = self.enforced_guess_limit().map(|extra_guesses| self.blocks(extra_guesses)).unwrap_or_default();
         let unlisted: HashSet<RecordKey> =
             blocks.iter().map(|block| block.account).filter(|account| !read.contains(account)).collect();
+        // Only one server was read, and each of the others in use may have its own failure count.
+        let targets = &self.settings.load().targets;
+        let has_unread_server = targets.iter().filter(|target| targets.takes_new_clients(target)).count() > 1;
+        let is_unread = |account| !read.contains(account) && !unlisted.contains(account);
         LockedAccounts {
             more_blocked: !unlisted.is_empty() || !have_all_answered,
             unlisted_blocked: unlisted.len() as u64,
-            more_throttled: candidates.iter().any(|account| !read.contains(account) && !unlisted.contains(account)),
+            more_throttled: candidates.iter().any(is_unread)
+                || (has_unread_server && candidates.len() > listed.throttled.len()),
             ..listed
         }
     }

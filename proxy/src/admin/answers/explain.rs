@@ -6,6 +6,7 @@ use std::time::Duration;
 use bindproxy_core::account::{AccountId, AccountState};
 use bindproxy_core::decision::judge::{AccountView, CachedAttempt};
 use bindproxy_core::stats::PasswordCounter;
+use bindproxy_core::stats::obstacles::Obstacle;
 use bindproxy_core::store as bind;
 use bindproxy_core::store::record::RecordKey;
 use bindproxy_core::store::{NameKey, NameKeys, NameQuery, ShortHash};
@@ -87,8 +88,13 @@ impl Api {
             block
         };
         let got_in = merge_explain::last_login(&answers.views, right_password_at);
+        // The last grace login succeeds, and is recorded as an expiry at the same moment.
+        let was_last_grace_login = |(obstacle, age)| {
+            obstacle == Obstacle::PasswordExpired && got_in.is_some_and(|login| age < login + Duration::from_secs(1))
+        };
+        let may_have_expired = last_obstacle.is_some_and(was_last_grace_login);
         let last_obstacle = last_obstacle.filter(|(_, age)| got_in.is_none_or(|login| *age < login));
-        let undisputed_login = got_in.filter(|_| last_login.is_some() && last_obstacle.is_none());
+        let undisputed_login = got_in.filter(|_| last_login.is_some() && last_obstacle.is_none() && !may_have_expired);
         let report_of = |state: &AccountState, server: &str| {
             let report = self.account_report(state, server, last_login).after_login(state, undisputed_login);
             AccountReport { block: report.block.map(described), ..report }

@@ -68,6 +68,7 @@ mod users;
 use directory_lookup::DirectoryLookup;
 pub use flush::Flush;
 pub use members::BypassCommand;
+pub(crate) use preview::previews_soft_lockout;
 use query::{ErrorReply, FlushShortReply, Query, QueryError};
 pub use saving::answer_member_later;
 pub(crate) use users::MAX_LOOKUPS_PER_REQUEST;

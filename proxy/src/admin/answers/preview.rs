@@ -12,20 +12,26 @@ use bindproxy_help_desk::api::{PreviewAccount, PreviewCounts, PreviewDay, SoftLo
 use super::merge_report::date;
 use super::next_bind::shadow_listeners;
 use super::{Answers, Api, Query};
+use crate::config::Config;
+use crate::gate::Date;
 
 /// Below this lockout threshold, an old password and one typo can keep a user out.
 const MIN_ADVISED_THRESHOLD: u32 = 5;
 /// More than the parts of a full log. A faulty member must not keep a request going.
 const MAX_PARTS: usize = 32;
 
+/// Returns true if the cache is enforced with `directory` and without `softLockout`.
+pub(crate) fn previews_soft_lockout(config: &Config) -> bool {
+    let is_enforced = shadow_listeners(config).count() < config.listeners.len();
+    is_enforced && config.directory.is_some() && config.soft_lockout.is_none()
+}
+
 impl Api {
-    /// Returns `None` unless the cache is enforced with `directory` and without `softLockout`.
+    /// Returns `None` while the preview is off.
     pub(super) async fn preview_of_all(&self, first: Day) -> Option<SoftLockoutPreview> {
         let (settings, gate) = (self.settings.load_full(), &self.shared.gate);
-        let is_enforced = shadow_listeners(&settings.config).count() < settings.config.listeners.len();
-        let service_account = settings.targets.service_account.as_ref();
-        let service_account = service_account.filter(|_| is_enforced && settings.config.soft_lockout.is_none())?;
-        let (mut log, mut lacks_member) = (PreviewLog::default(), false);
+        let service_account = settings.targets.service_account.as_ref()?;
+        let (mut log, mut lacks_member) = (gate.preview_to_sum()?, false);
         for part in 0..MAX_PARTS {
             let query = Query::Preview { first, part };
             let Answers { views, missing } = self.ask_all(&query, gate.preview_part(first, part)).await;
@@ -37,9 +43,10 @@ impl Api {
             }
         }
         let can_read = settings.targets.representatives().into_iter().any(|it| service_account.can_read_at(&it.name));
-        let has_judged = log.since(first).any(|entry| entry.kind != PreviewKind::Unjudged);
+        let has_judged = reported(&log, first).any(|entry| entry.kind != PreviewKind::Unjudged);
         let threshold = gate.lockout().and_then(Lockout::policy).map(|policy| policy.max_failures);
         Some(SoftLockoutPreview {
+            since: log.began().filter(|began| Day::of_unix(*began) >= first).map(|began| Date(began).rfc3339()),
             at_least: lacks_member || log.has_dropped(first),
             low_threshold: threshold.filter(|threshold| *threshold < MIN_ADVISED_THRESHOLD),
             ..summed(&log, first, has_judged || (can_read && gate.lockout().is_some()))
@@ -47,12 +54,16 @@ impl Api {
     }
 }
 
+fn reported(log: &PreviewLog, first: Day) -> impl Iterator<Item = &PreviewEntry> {
+    log.since(first).filter(|entry| entry.kind != PreviewKind::UnjudgedLockout)
+}
+
 fn summed(log: &PreviewLog, first: Day, is_known: bool) -> SoftLockoutPreview {
     let none = PreviewCounts::zero(is_known);
     let mut total = none;
     let mut days = BTreeMap::<Day, PreviewCounts>::new();
     let mut accounts = BTreeMap::<u64, (PreviewCounts, Day, Option<&str>)>::new();
-    for entry in log.since(first) {
+    for entry in reported(log, first) {
         let day = Day::of_unix(entry.at);
         add(&mut total, entry);
         add(days.entry(day).or_insert(none), entry);
@@ -72,7 +83,7 @@ fn summed(log: &PreviewLog, first: Day, is_known: bool) -> SoftLockoutPreview {
         (Reverse((it.counts.rejected_logins, it.counts.preventable_lockouts)), it.person.dn.clone())
     });
     let by_day = days.into_iter().map(|(day, counts)| PreviewDay { day: date(day), counts }).collect();
-    SoftLockoutPreview { total, by_day, accounts, unnamed_accounts, at_least: false, low_threshold: None }
+    SoftLockoutPreview { total, by_day, accounts, unnamed_accounts, ..SoftLockoutPreview::default() }
 }
 
 fn add(counts: &mut PreviewCounts, entry: &PreviewEntry) {
@@ -85,6 +96,7 @@ fn add(counts: &mut PreviewCounts, entry: &PreviewEntry) {
             raise(&mut counts.rejected_logins);
             raise(&mut counts.estimated_rejected_logins);
         }
+        PreviewKind::UnjudgedLockout => {}
         PreviewKind::Unjudged => counts.unjudged_binds = counts.unjudged_binds.saturating_add(entry.count),
     }
 }

@@ -81,7 +81,7 @@ impl FailureStats {
             lockouts: Lockouts::default(),
             policy: ArcSwapOption::empty(),
             events: Mutex::new(EventLog::new(MAX_EVENTS)),
-            preview: Preview::new(),
+            preview: Preview::new(started / 1000),
             inherited_days: Mutex::default(),
             joint_lockouts: JointLockouts::default(),
             continuity: Mutex::new(Continuity::new(started)),

@@ -14,20 +14,29 @@ pub(super) struct Preview {
 }
 
 impl Preview {
-    pub(super) fn new() -> Self {
-        Self { log: Mutex::default(), process: preview_id(rand::rng().random()) }
+    pub(super) fn new(now: u64) -> Self {
+        // The state file may be restored before the configuration is announced, and its start must not be ignored.
+        let mut log = PreviewLog::default();
+        log.set_running(true, now);
+        Self { log: Mutex::new(log), process: preview_id(rand::rng().random()) }
     }
 }
 
 impl Gate {
+    /// Notes whether the configuration lets the preview run.
+    pub fn set_preview(&self, is_running: bool) {
+        self.failure_stats.preview.log.lock().set_running(is_running, self.unix_milliseconds() / 1000);
+    }
+
+    /// Returns an empty log to which the members' parts can be added, or `None` while the preview is off.
+    pub fn preview_to_sum(&self) -> Option<PreviewLog> {
+        let mut sum = PreviewLog::default();
+        sum.set_running(true, self.failure_stats.preview.log.lock().began()?);
+        Some(sum)
+    }
+
     #[cold]
     pub fn record_previewed(&self, previewed: &Previewed) {
-        // The proxy cannot know whether the failures before a start without history went through it.
-        if let Previewed::Lockout { at, is_preventable: false, .. } = *previewed
-            && at < self.extent_of_counts().began.date(self.clock.since_1970()).0
-        {
-            return;
-        }
         let Preview { log, process } = &self.failure_stats.preview;
         if let Some(kind) = log.lock().record(previewed.clone(), *process, self.unix_milliseconds() / 1000) {
             self.metrics.previewed(kind);
@@ -40,8 +49,7 @@ impl Gate {
 
     /// Returns the whole log, for another member.
     pub fn preview_parts(&self) -> Vec<PreviewPart> {
-        let (first, log) = (self.first_kept_day(), self.failure_stats.preview.log.lock());
-        (0..).map(|number| log.part(first, number)).take_while(|part| !part.is_empty()).collect()
+        self.failure_stats.preview.log.lock().parts(self.first_kept_day())
     }
 
     pub fn inherit_preview(&self, part: PreviewPart) {
@@ -73,7 +81,12 @@ mod tests {
         let (at, dn) = (gate.unix_milliseconds() / 1000, format!("uid={}", "\\".repeat(296)));
         for number in 0..5_000 {
             let account = AccountId((u128::MAX - (number << 80)).to_be_bytes());
-            gate.record_previewed(&Previewed::Lockout { account, dn: dn.as_str().into(), at, is_preventable: true });
+            gate.record_previewed(&Previewed::Lockout {
+                account,
+                dn: dn.as_str().into(),
+                at,
+                is_preventable: Some(true),
+            });
         }
         let saved = serde_json::to_string(&gate.save_counts(true)).unwrap();
         assert!(

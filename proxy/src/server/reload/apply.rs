@@ -111,6 +111,7 @@ impl Reloader {
         let loaded_at = unix_now();
         self.shared.status.set_mode(ModeReport::of(&loaded.config));
         self.shared.gate.set_shadow_mode(self.settings.load().targets.in_shadow);
+        self.shared.gate.set_preview(crate::admin::answers::previews_soft_lockout(&loaded.config));
         self.shared.status.set_config(&hash, loaded_at);
         self.shared.metrics.set_config(&hash, loaded_at);
         self.shared.metrics.cache().capacity.set(i64::from(loaded.config.cache.max_entries));

@@ -152,6 +152,8 @@ impl<'a> BindReport<'a> {
         let result = verdict.map_or(BindResult::Other, |verdict| BindResult::from_code(verdict.code()));
         if let Some(refusal) = verdict.filter(|verdict| verdict.code() != code::SUCCESS) {
             self.refused_by_directory(bind, refusal);
+        } else if verdict.is_some_and(Verdict::is_last_grace_login) {
+            self.session.worker.shared.gate.record_blocked(bind.name(), self.session.source, Obstacle::PasswordExpired);
         }
         self.count(decision, result);
         if tracing::enabled!(tracing::Level::DEBUG) && bind.method() != Method::Unreadable {

@@ -56,6 +56,7 @@ impl Site {
             log: PreviewLog::default(),
             rejections: [0; USERS],
         };
+        site.log.set_running(true, 0);
         for &(at, user, action) in &month.actions {
             site.now = site.now.next().max(at);
             site.perform(user, action);

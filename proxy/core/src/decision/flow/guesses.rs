@@ -72,7 +72,7 @@ impl<D: Driver> FlowContext<'_, D> {
             let password = self.select_record(record_key);
             self.note_read_for_limit(record_key, read, BindAfterRead::GetsError);
             let events = self.events_of_guess(&self.cache.record(record_key), password, read);
-            self.count_guess(record_key, events, read);
+            self.count_guess(record_key, password, events, read);
             self.out.effects.extend(self.cache.link_names(self.flow.credential.name, state, self.now));
         }
         self.fail(error)
@@ -80,23 +80,44 @@ impl<D: Driver> FlowContext<'_, D> {
 
     /// Adds the [events of a guess](Self::events_of_guess), and reports a prevented lockout among them. An invented
     /// name or an exempt account has no lockout to prevent.
-    pub(super) fn count_guess(&mut self, record_key: RecordKey, events: Vec<AccountEvent>, read: &Read) {
-        let until = events.iter().find_map(|event| match event.kind {
-            EventKind::PreventedLock(lock) => Some(lock.until),
-            _ => None,
-        });
+    pub(super) fn count_guess(
+        &mut self,
+        record_key: RecordKey,
+        password: PasswordTags,
+        events: Vec<AccountEvent>,
+        read: &Read,
+    ) {
+        let is_counted = !events.is_empty();
+        let has_begun = events.iter().any(|event| matches!(event.kind, EventKind::PreventedLock(_)));
         self.add_events(record_key, events);
-        let Some((until, policy)) = until.zip(read.policy()) else { return };
+        let record = self.cache.record(record_key);
+        let lock = record.prevented_lock().filter(|(_, lock)| is_counted && self.now < lock.until);
+        let Some(((_, lock), policy)) = lock.zip(read.policy()) else { return };
+        // If an old password has also failed elsewhere, it and the user's new one can begin a prevented lockout. That
+        // is reported only when a third password arrives.
+        let mut others = Vec::new();
+        for other in record.attempts_since_success().map(|it| it.password).filter(|it| !password.has(*it)) {
+            others.extend((others.len() < 3 && !others.contains(&other)).then_some(other));
+        }
+        let is_due = if has_begun {
+            others.len() >= 2
+        } else {
+            others.len() == 2
+                && record.last_success() < Some(lock.began)
+                && record.failures_forgotten_at() < Some(lock.began)
+        };
+        if !is_due {
+            return;
+        }
         let is_real = || record_key.account().is_some() || self.knows_login(Some(record_key));
         if !read.state().map_or_else(is_real, |state| !state.policy.is_exempt()) {
             return;
         }
-        let record = self.cache.record(record_key);
         let counts =
             |at: &Tick| Some(*at) > record.last_success() && policy.window.is_none_or(|it| self.now < at.after(it));
         let times = record.failures().map(|(at, _)| at).chain(record.guess_counts().map(|(_, count)| count.since));
         let first_guess = times.filter(counts).fold(self.now, Tick::min);
-        let lockout = PreventedLockout { account: record_key.account(), first_guess, until };
+        let lockout = PreventedLockout { account: record_key.account(), first_guess, until: lock.until };
         self.flow.news = Some(Box::new(FlowNews::PreventedLockout(lockout)));
     }
 

@@ -65,7 +65,15 @@ impl<D: Driver> FlowContext<'_, D> {
     /// Compares the prediction with the directory's answer, after that is in the account's record.
     pub(super) fn preview(&mut self, answered: &Answered<'_>, class: VerdictClass) {
         let Answered { sent, after, .. } = *answered;
+        let last_read = after.filter(|it| it.state().is_some()).or(sent.before.as_deref());
+        let lockout = |this: &Self| last_read.and_then(|read| this.lockout(read, class));
         let previewed = match (sent.prediction, sent.state()) {
+            _ if self.flow.protection.is_shadow
+                && !class.is_right()
+                && let Some(lockout) = lockout(self) =>
+            {
+                Some(lockout)
+            }
             (Prediction::Unjudged, _) => Some(Previewed::Unjudged),
             (Prediction::UnjudgedIfCorrect, _) if class.is_right() => Some(Previewed::Unjudged),
             (Prediction::Throttled { is_exact }, Some(state)) if class.is_right() => {
@@ -74,10 +82,7 @@ impl<D: Driver> FlowContext<'_, D> {
             _ if class.is_right() || self.flow.protection.is_shadow => None,
             _ => {
                 self.note_withheld_failure(answered, class);
-                after
-                    .filter(|it| it.state().is_some())
-                    .or(sent.before.as_deref())
-                    .and_then(|it| self.lockout(it, class))
+                lockout(self)
             }
         };
         self.flow.news = previewed.map(|it| Box::new(FlowNews::Previewed(it)));
@@ -100,11 +105,11 @@ impl<D: Driver> FlowContext<'_, D> {
         }
     }
 
-    /// Returns the lockout that the read shows, if its time and its cause are known.
+    /// Returns the lockout that the read shows, if failures have caused it and its time is known.
     fn lockout(&self, read: &Read, class: VerdictClass) -> Option<Previewed> {
         let is_confirmed = |it: &AccountState| !it.is_lock_assumed() || class == VerdictClass::NotAboutPassword;
         let state = read.state().filter(|it| it.lock.is_in_force() && is_confirmed(it))?;
-        let policy = read.policy()?;
+        let policy = read.policy().filter(|_| state.last_failure.is_some() || !state.directory.lists_failures())?;
         // The time identifies the lockout. Its end is the same at every domain controller, unlike the last failure.
         let by_end = match (state.lock, policy.lockout) {
             (Lock::Until(end), Some(duration)) => Some(end.before(duration)),
@@ -116,12 +121,7 @@ impl<D: Driver> FlowContext<'_, D> {
         // An unlock or the observation window may have ended a series of failures without a login.
         let began = state.failures_began.map(|it| count.tick_of(state, it.before(TIMESTAMP_ROUNDING)));
         let is_preventable = record.hold_since_login().is_some_and(|at| Some(at) >= began);
-        let budget = policy.budget(SoftLockout::default().reserve);
-        let mut failures = record.failures().filter(|(at, _)| Some(*at) > record.last_success().max(began));
-        // Guesses in shadow mode or through a member of an earlier release have not bypassed the proxy.
-        if !is_preventable && failures.any(|(_, failed)| failed.spent > budget) {
-            return None;
-        }
+        let is_preventable = Some(is_preventable).filter(|it| *it || !self.flow.protection.is_shadow);
         let at = u64::try_from(locked_at.unix_seconds()).ok()?;
         Some(Previewed::Lockout { account: state.account, dn: Arc::clone(&state.dn), at, is_preventable })
     }

@@ -63,7 +63,7 @@ impl<D: Driver> FlowContext<'_, D> {
         let counted = self.events_of_guess(&record, password, read);
         // Adding an event would copy the record while we still hold it.
         drop(record);
-        self.count_guess(record_key, counted, read);
+        self.count_guess(record_key, password, counted, read);
         let (source, version) = (self.flow.source.tag(), read.state().map(|state| state.password_version));
         let presented = PresentedPassword { password: password.current, source, version, is_stale };
         if began_at.is_some() {

@@ -13,8 +13,9 @@ fn described(news: Option<&FlowNews>) -> &'static str {
         Some(FlowNews::Previewed(Previewed::Unjudged)) => "unjudged",
         Some(FlowNews::Previewed(Previewed::Rejection { is_exact: true, .. })) => "rejected",
         Some(FlowNews::Previewed(Previewed::Rejection { is_exact: false, .. })) => "estimated",
-        Some(FlowNews::Previewed(Previewed::Lockout { is_preventable: true, .. })) => "preventable",
-        Some(FlowNews::Previewed(Previewed::Lockout { is_preventable: false, .. })) => "external",
+        Some(FlowNews::Previewed(Previewed::Lockout { is_preventable: Some(true), .. })) => "preventable",
+        Some(FlowNews::Previewed(Previewed::Lockout { is_preventable: Some(false), .. })) => "external",
+        Some(FlowNews::Previewed(Previewed::Lockout { is_preventable: None, .. })) => "unjudged lockout",
         Some(FlowNews::PreventedLockout(_)) => "prevented",
         Some(FlowNews::Block(_)) => "block",
     }
@@ -112,12 +113,24 @@ fn what_cannot_be_known_is_counted_as_unjudged() {
 }
 
 #[test]
-fn a_lockout_by_guesses_in_shadow_mode_is_not_blamed_on_other_systems() {
+fn the_cause_of_a_lockout_in_shadow_mode_is_not_judged() {
     let mut site = site();
     site.protection.is_shadow = true;
-    play(&mut site, "1 2 3 4 5");
-    site.protection.is_shadow = false;
-    assert_eq!(play(&mut site, "6"), "-");
+    assert_eq!(play(&mut site, "old old old old old"), "unjudged - - - unjudged lockout");
+}
+
+#[test]
+fn a_lock_that_an_administrator_has_set_is_no_lockout() {
+    let mut site = site();
+    (site.state.lock, site.state.stored_lock_time) = (Lock::Permanent, Some(site.state.read_at));
+    assert_eq!(play(&mut site, "typo"), "-");
+}
+
+#[test]
+fn a_prevented_lockout_by_failures_elsewhere_is_reported_only_at_the_third_password() {
+    let mut site = Site::soft(Kind::OpenLdap, 5);
+    site.fail_elsewhere(4);
+    assert_eq!(play(&mut site, "old right old 1 2 3"), "- - - prevented - -");
 }
 
 #[test]
