@@ -199,6 +199,21 @@ fn a_login_shows_that_a_policy_with_a_shorter_maximum_age_does_not_apply() {
 }
 
 #[test]
+fn the_last_grace_login_does_not_show_that_the_next_login_works() {
+    let (site, _) = site();
+    let mut admin = site.slapd.admin();
+    let lenient = [("objectClass", "device"), ("objectClass", "pwdPolicy"), ("pwdAttribute", "userPassword")];
+    front::add(&mut admin, &format!("cn=lenient,ou=policies,{SUFFIX}"), &lenient);
+    let expiry = [("pwdMaxAge", "100000"), ("pwdGraceAuthNLimit", "1")];
+    front::replace(&mut admin, &format!("cn=default,ou=policies,{SUFFIX}"), &expiry);
+    let bob = site.slapd.add_user_with("bob", RIGHT, &[("pwdChangedTime", "20200101000000Z")]);
+    let page = Page::open(reading(&site));
+    assert_eq!(login(&page.proxy.endpoint(), &bob, RIGHT), SUCCESS);
+    assert_has(&page.answer("bob").1, &["expired"], &["can log in.", "verdict good"]);
+    assert_eq!(login(&page.proxy.endpoint(), &bob, RIGHT), INVALID_CREDENTIALS);
+}
+
+#[test]
 fn a_name_without_its_accents_gets_a_suggestion() {
     let (site, _) = site();
     for (user, name) in [("u1", "Hélène Müller"), ("u2", "Helen Miller"), ("u3", "José García")] {
