@@ -22,7 +22,7 @@ const SILENT_AFTER: Duration = Duration::from_secs(2);
 /// The least time from an answered probe to the next, during one search.
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
-/// How long a failed connection counts. It is longer than the rest of the request that has met it.
+/// How long a failed connection or an unanswered probe counts. It outlasts the request that has met it.
 const UNREACHABLE_FOR: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -36,7 +36,7 @@ enum Probe {
 pub struct Probes {
     /// The latest probe of each server, by its name.
     latest: Mutex<HashMap<Arc<str>, Probe>>,
-    /// The servers to which the last search could not connect, and when.
+    /// The servers to which the last search could not connect, or at which the last probe has timed out, and when.
     unreachable: Mutex<HashMap<Arc<str>, ProcessTick>>,
 }
 
@@ -45,7 +45,7 @@ impl Probes {
         matches!(self.latest.lock().get(server), Some(Probe::Sent(at)) if now.since(*at) >= SILENT_AFTER)
     }
 
-    /// Returns true if the server is silent, or if the last search has just failed to connect to it.
+    /// Returns true if the server is silent, or if the last search or probe has just failed to reach it.
     pub fn is_unresponsive(&self, server: &str, now: ProcessTick) -> bool {
         self.is_silent(server, now)
             || self.unreachable.lock().get(server).is_some_and(|at| now.since(*at) < UNREACHABLE_FOR)
@@ -89,8 +89,13 @@ impl Probes {
                 (self.clone(), dialer.clone(), target.clone(), service_account.clone());
             tokio::spawn(async move {
                 // An error also shows that the server responds. The waiting search reports its own error.
-                let _ = unpooled_reads::probe(&dialer, &target, permit, &service_account, PROBE_LIMIT).await;
-                this.end(&target.name, dialer.clock.now());
+                let answer = unpooled_reads::probe(&dialer, &target, permit, &service_account, PROBE_LIMIT).await;
+                let ended = dialer.clock.now();
+                // Otherwise, a page that needs no search would say that logins work as soon as the probe has given up.
+                if answer.is_ok() || ended.since(now) >= SILENT_AFTER {
+                    this.note_connection(&target.name, answer.is_err().then_some(ended));
+                }
+                this.end(&target.name, ended);
             });
         }
     }

@@ -33,6 +33,9 @@ fn every_page_names_the_hanging_directory_even_on_a_phone_screen() {
         assert_eq!(desk.browser.content_width(), 390);
     }
     assert!(desk.run(&["explain", "alice"]).starts_with("The directory is not responding, so alice may not be able"));
+    // The last probe gives up meanwhile, and this page sends no search.
+    std::thread::sleep(Duration::from_secs(5));
+    assert!(fetch(&desk.proxy, &desk.url("/status/people"), &cookies, &[]).contains("No directory is responding"));
     site.slapd.process().thaw();
     wait::until_true("the answer", PATIENCE, || desk.read("/status?name=alice").contains("Alice Moreau can log in."));
 }
