@@ -51,7 +51,7 @@ impl Probes {
             || self.unreachable.lock().get(server).is_some_and(|at| now.since(*at) < UNREACHABLE_FOR)
     }
 
-    /// Records when a search failed to connect to `server`, or with `None` that it has connected.
+    /// Records when a search or probe failed to reach `server`, or with `None` that it has been answered.
     pub fn note_connection(&self, server: &Arc<str>, failed_at: Option<ProcessTick>) {
         let mut unreachable = self.unreachable.lock();
         match failed_at {

@@ -109,8 +109,10 @@ impl DirectoryLookup {
             () = silence => return Err(if target.plan().is_up { LookupError::Silent } else { LookupError::Down }),
             answer = request => answer,
         };
-        let failed_at = matches!(answer, Err(InquiryError::Connect(_))).then(|| self.dialer.clock.now());
-        self.probes.note_connection(&target.name, failed_at);
+        // A search that has timed out is no evidence that the server is back.
+        if matches!(answer, Ok(_) | Err(InquiryError::Connect(_))) {
+            self.probes.note_connection(&target.name, answer.is_err().then(|| self.dialer.clock.now()));
+        }
         Ok(answer?)
     }
 
