@@ -88,6 +88,7 @@ run_in_shadow_mode() {
 add_soft_lockout() {
   open_page "$guide_page"
   wait_until_reloaded bindproxy
+  wait_until "the lockout policy has been read again" on bindproxy sh -c "bindproxy report | grep 'would have prevented'"
   run bindproxy 'Soft lockout preview'
   run bindproxy 'softLockout:'
   run bindproxy 'check --connect'
